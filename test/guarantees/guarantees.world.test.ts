@@ -1,6 +1,6 @@
 // Runs every scenario against every setup. To run one cell: --test-name-pattern 'partition: sidecars'
 import { after, before, describe, it } from 'node:test'
-import { isFull, itInFullRun } from '../support/suites.ts'
+import { isFull } from '../support/suites.ts'
 import { buildPrograms, missingForClusters, type Programs } from './lab/programs.ts'
 import { cellsOf, testCell } from './scenario.ts'
 import { SCENARIOS } from './scenarios/all.ts'
@@ -21,7 +21,7 @@ describe('the guarantees', { skip: missingForClusters(), concurrency: isFull ? 5
   for (const cell of cellsOf([...SCENARIOS, ...RANDOM], SETUPS)) {
     const { name, slowIn = [] } = cell.scenario
     const isSlow = slowIn === true || slowIn.includes(cell.setup.name)
-    const register = isSlow ? itInFullRun : it
-    register(`${name}: ${cell.setup.name}`, () => testCell(cell, programs))
+    if (isSlow && !isFull) continue
+    it(`${name}: ${cell.setup.name}`, () => testCell(cell, programs))
   }
 })

@@ -190,10 +190,11 @@ export async function openCluster(setup: Setup, programs: Programs, options: Clu
       return hosts.every((host) => peersOf(node(host)).join() === hosts.filter((other) => other !== host).join())
     },
 
-    /** Waits until these nodes have given up all others. */
-    async untilCutOff(hosts: readonly number[]): Promise<void> {
-      const peers = () => hosts.flatMap((host) => peersOf(node(host)))
-      await until(`${hosts.join()} to lose all other nodes`, () => peers().every((peer) => hosts.includes(peer)))
+    /** Waits until two groups of nodes have given each other up. */
+    async untilApart(some: readonly number[], others: readonly number[]): Promise<void> {
+      const isLinked = (from: readonly number[], to: readonly number[]) =>
+        awake(from).some((host) => running.has(host) && peersOf(node(host)).some((peer) => to.includes(peer)))
+      await until(`${some.join()} to lose ${others.join()}`, () => !isLinked(some, others) && !isLinked(others, some))
     },
 
     healthyLosses: () => healthyLosses(everStarted, faults),

@@ -22,6 +22,9 @@ export const nodeOf = (host: number) => `app@${addressOf(host)}`
 /** The host of an address or a node name. */
 export const hostOf = (name: string) => Number(name.split('.').at(-1))
 
+// The network and the DNS server of each site clean up when the process exits.
+process.setMaxListeners(100)
+
 export type Site = Awaited<ReturnType<typeof openSite>>
 
 export async function openSite({ cli }: Programs) {

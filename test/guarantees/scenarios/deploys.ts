@@ -120,7 +120,7 @@ export const DEPLOYS: readonly Scenario[] = [
     async run(cluster, expect) {
       await expect.fine(1)
       await cluster.powerOff(3)
-      await cluster.untilCutOff([1, 2])
+      await cluster.untilApart([1, 2], [3])
       // A node that was ready stays so in some setups.
       await cluster.stop(2)
       await expect.recovery(() => cluster.boot(2))

@@ -43,7 +43,7 @@ export const FAULTS: readonly Scenario[] = [
     async run(cluster, expect) {
       await expect.ready(1)
       await cluster.powerOff(2)
-      await cluster.untilCutOff([1])
+      await cluster.untilApart([1], [2])
       await expect.rounds()
       await expect.ready(1)
       await expect.recovery(() => cluster.boot(2))
@@ -60,7 +60,7 @@ export const FAULTS: readonly Scenario[] = [
     async run(cluster, expect) {
       for (const host of [1, 2, 3]) await cluster.node(host).evaluate(NO_LINGER)
       const resume = cluster.suspend(4)
-      await cluster.untilCutOff([1, 2, 3])
+      await cluster.untilApart([1, 2, 3], [4])
       await expect.rounds()
       await expect.recovery(resume)
       await expect.fine(4)
@@ -76,8 +76,7 @@ export const FAULTS: readonly Scenario[] = [
     async run(cluster, expect) {
       await expect.fine(1)
       const heal = cluster.split([1, 2, ROLLCALL_HOST], [3, 4, 5])
-      await cluster.untilCutOff([1, 2])
-      await cluster.untilCutOff([3, 4, 5])
+      await cluster.untilApart([1, 2], [3, 4, 5])
       await expect.rounds()
       await expect.notFine(1)
       await expect.noPendingDials()
@@ -93,6 +92,8 @@ export const FAULTS: readonly Scenario[] = [
     hasShortTicks: true,
     async run(cluster, expect) {
       const heal = cluster.split([3], [4])
+      await cluster.untilApart([3], [4])
+      await expect.rounds(1)
       await expect.oneStaysOut([3, 4])
       await expect.recovery(heal)
       await expect.fine(4)
@@ -123,6 +124,7 @@ export const FAULTS: readonly Scenario[] = [
     async run(cluster, expect) {
       const heal = cluster.split([1], [6])
       await cluster.start(1, 2, 3)
+      await expect.rounds(1)
       await expect.oneStaysOut([1, 6])
       await expect.recovery(heal)
       await expect.noHarm([4, 5, 6])

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Checks, createChecks } from '../../guarantees/checks.ts'
 import type { Cluster } from '../../guarantees/lab/cluster.ts'
-import { buildPrograms, missingForClusters, type Programs } from '../../guarantees/lab/programs.ts'
+import { buildPrograms, missingForClusters } from '../../guarantees/lab/programs.ts'
 import { addressOf, DNS_HOST, DNS_NAME } from '../../guarantees/lab/site.ts'
 import { type Cell, type Scenario, withCluster } from '../../guarantees/scenario.ts'
 import { SCENARIOS } from '../../guarantees/scenarios/all.ts'
@@ -39,8 +39,7 @@ export async function recoveryFigures(): Promise<(Figure | Skipped)[]> {
   if (missing !== false) return [{ name: 'recovery', skipped: missing }]
   const scenarios = SCENARIOS.filter(({ name, isTestOnly }) => !isTestOnly && name.includes(process.env.SCENARIO ?? ''))
   const cells = scenarios.flatMap((scenario) => [POLLING, ...SETUPS].map((setup) => ({ scenario, setup })))
-  const programs = await buildPrograms()
-  const samples = await measureAll(cells, programs).finally(() => programs.remove())
+  const samples = await measureAll(cells)
   const samplesOf = (scenario: Scenario, setup: Setup) =>
     samples.filter((sample) => sample.scenario === scenario && sample.setup === setup)
   return scenarios.flatMap((scenario) =>
@@ -48,7 +47,8 @@ export async function recoveryFigures(): Promise<(Figure | Skipped)[]> {
   )
 }
 
-async function measureAll(cells: readonly Cell[], programs: Programs): Promise<(Cell & Sample)[]> {
+async function measureAll(cells: readonly Cell[]): Promise<(Cell & Sample)[]> {
+  const programs = await buildPrograms()
   const queue = Array.from({ length: ROUNDS }, () => cells).flat()
   const samples: (Cell & Sample)[] = []
   const failures: unknown[] = []
@@ -69,6 +69,7 @@ async function measureAll(cells: readonly Cell[], programs: Programs): Promise<(
   }
 
   await Promise.all(Array.from({ length: Math.min(CLUSTERS, queue.length) }, (_, worker) => work(worker)))
+  await programs.remove()
   if (failures.length > 0) throw new AggregateError(failures, `${failures.length} clusters did not recover.`)
   return samples
 }

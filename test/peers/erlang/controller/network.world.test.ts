@@ -6,7 +6,6 @@ import type { Peer } from '../erlang.ts'
 import { createNetwork, type Host, missingNamespaces, type Network } from '../../../support/namespaces.ts'
 import { defaultRelease } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
-import { until } from '../../../support/until.ts'
 
 // The nodes run without epmd, each on a host of its own. A lost connection ends after 4 to 5 s.
 const PORT = 9_100
