@@ -41,7 +41,8 @@ interface Target {
 
 // Longer than a round trip. A peer that is dead neither responds nor resets, and delays the dial by this much.
 const PING_MS = 1_000
-const CALL_MS = 2_000
+// A node that boots on a busy host is slow. A peer that is not an Erlang node may never reply.
+const CALL_MS = 4_000
 const MAX_REMEMBERED = 1_000
 
 /** Creates the check for the BEAM node `self`. */

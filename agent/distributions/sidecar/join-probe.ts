@@ -26,7 +26,8 @@ export interface Join {
 
 // Long enough for TCP to retransmit a lost packet, and both directions fit into `dialTimeout`.
 const STEP_MS = 2_000
-const PING_MS = 1_000
+// A running member responds within this time, as in the Erlang client.
+const PING_MS = 2_000
 
 // Returns `{Peer, Step}` for each of `Peers`, or nothing if the node's `global` does not enforce a full mesh.
 // The sidecars of all members ask a new node at once. They share the results of one registered process, so the number

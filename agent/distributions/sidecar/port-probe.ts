@@ -25,8 +25,9 @@ interface ProbeOptions {
 const RESPONSE_TIMEOUT_MS = 1_500
 
 /**
- * Rejects if connecting to the peer's epmd or port times out. Resolves with the port if it is open, and with undefined
- * if it is closed or the agent cannot tell: if it is not on its node's network, or cannot know the port.
+ * Rejects if connecting to the peer's epmd or port times out, or if epmd does not list the peer. Resolves with the port
+ * if it is open, and with undefined if it is closed or the agent cannot tell: if it is not on its node's network, or
+ * cannot know the port.
  */
 export async function requireOpenPort(peer: NodeName, options: ProbeOptions): Promise<number | undefined> {
   const { self, port, epmdPort, hasCustomEpmd, signal } = options
@@ -44,8 +45,11 @@ export async function requireOpenPort(peer: NodeName, options: ProbeOptions): Pr
     return found
   } catch (error) {
     signal.throwIfAborted()
+    // A peer that is starting could register just before the node's dial, which would then be unchecked.
+    const isUnlisted = error instanceof RollcallError && error.code === 'not_registered'
     // Any other failure is quick, so the node can go ahead and dial.
-    if (isTimeout(error) && !(await hasCustomEpmd())) throw port === undefined ? markRegistered(error) : error
+    if ((isUnlisted || isTimeout(error)) && !(await hasCustomEpmd()))
+      throw port === undefined ? markRegistered(error) : error
     return undefined
   }
 }

@@ -9,6 +9,7 @@ import { basenameOf, hostOf, type NodeName, nodeName } from '../../../core/model
 import type { Log } from '../../../runtime/log.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import { atom, isAtom, isTuple, type Term } from '../../../beam/etf/term.ts'
+import { isLongName } from '../../../beam/name-kind.ts'
 import { createSidecarConnection } from './connection.ts'
 import { call, showTerm } from '../../../beam/rpc.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
@@ -140,6 +141,8 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
     requireOpenPort(node, { self, port, epmdPort, hasCustomEpmd, signal })
 
   async function prepareDial(peer: NodeName, signal: AbortSignal): Promise<void> {
+    // The node refuses such a name by itself, and the diagnosis has the better error.
+    if (isLongName(peer) !== isLongName(self)) return
     const openPort = await requireOpen(peer, signal)
     if (openPort === undefined || isPartial) return
     await dialCheck.run(await sidecar.connection(), { peer, port: openPort, members: known, signal })

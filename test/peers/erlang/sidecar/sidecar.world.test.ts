@@ -520,11 +520,18 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
       await assert.rejects(sidecar(t, { node: 'started@127.0.0.1' }).list(), mismatch)
     })
 
-    test('epmd_unreachable, not_registered and port_unreachable, with where it was seen', async (t) => {
+    test('not_registered, without a dial that could connect a starting peer unchecked', async (t) => {
+      const [a] = (await start(t, 1)) as [Peer]
+      const dial = '{net_kernel, connect_node, 1}'
+      await a.evaluate(`erlang:trace_pattern(${dial}, true, [call_count])`)
+      await assert.rejects(sidecar(t, a).connect('nobody@127.0.0.2', { signal }), { code: 'not_registered' })
+      assert.equal(await a.evaluate(`erlang:trace_info(${dial}, call_count)`), '{call_count,0}')
+    })
+
+    test('epmd_unreachable and port_unreachable, with where it was seen', async (t) => {
       const [a] = (await start(t, 1)) as [Peer]
       const distribution = sidecar(t, a)
       const message = /The agent remsh-rollcall-n\d+@127\.0\.0\.2/
-      await assert.rejects(distribution.connect('nobody@127.0.0.2', { signal }), { code: 'not_registered', message })
       await assert.rejects(distribution.connect('b@256.1.1.1', { signal }), { code: 'epmd_unreachable', message })
       await register(t, 'ghost', await freePort())
       await assert.rejects(distribution.connect('ghost@127.0.0.2', { signal }), { code: 'port_unreachable', message })
