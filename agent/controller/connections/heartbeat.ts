@@ -26,7 +26,9 @@ export async function sendHeartbeats(context: ClusterContext): Promise<void> {
     if (signal.aborted) return
     const isForAll = repeat % REPEATS_PER_BEAT === 0
     for (const group of table.groups()) {
-      const due = vouchedMembers(group).filter(({ missedRelays }) => isForAll || missedRelays !== 0)
+      // The members have just probed an early caller, and the controller's own dial to it is under way.
+      const vouched = vouchedMembers(group).filter(({ boot }) => !boot?.isEarly)
+      const due = vouched.filter(({ missedRelays }) => isForAll || missedRelays !== 0)
       void relayHeartbeats(due, group, context)
     }
     for (const record of table.records.values()) {

@@ -107,15 +107,30 @@ suite('A controller that is far from its nodes', { skip: missingPrograms('erl', 
     assert.ok(trips > 0 && TRIPS_OF_THE_CALL + trips <= 10, `${trips} round trips after the call`)
   })
 
-  test('sends a member no code when another node joins', async (t) => {
+  test('sends a member no code when another node joins, also if its own dial outlasts a heartbeat', async (t) => {
     const sockets = []
     const openSocket: OpenSocket = async (endpoint, wait) => {
       sockets.push(await openTcp(endpoint, wait))
       return sockets.at(-1)
     }
-    const { join } = await startCluster(t, 3, { openSocket })
+    let isBooting = false
+    let heartbeats = 0
+    const wrap = (real: Connector): Connector => ({
+      async watch(record, options) {
+        if (isBooting) await new Promise(() => {})
+        function onHeartbeat() {
+          heartbeats++
+          options.onHeartbeat()
+        }
+        return await real.watch(record, { ...options, onHeartbeat })
+      },
+    })
+    const { join } = await startCluster(t, 3, { openSocket, wrap })
     const before = new Map(sockets.filter(({ destroyed }) => !destroyed).map((each) => [each, each.bytesWritten]))
+    isBooting = true
     await join()
+    heartbeats = 0
+    await until('a heartbeat that was sent after the join', () => heartbeats > 3)
     const sent = Array.from(before, ([{ bytesWritten }, earlier]) => bytesWritten - earlier)
     // The member that relays the sync gets about 1,100 bytes of requests, and the others about 600.
     assert.ok(sent.filter(Boolean).length === 3 && Math.max(...sent) < 2_000, `${sent.join(', ')} bytes`)
