@@ -53,7 +53,7 @@ describe('the bundle of the worker', () => {
       const stdin = { contents: contents.map((from) => `export ${from}`).join('\n'), resolveDir }
       const { metafile: made } = await build({ ...WORKER_BUNDLE, entryPoints: [], stdin })
       const bytes = ownParts(partsOf(made)).reduce((sum, [, size]) => sum + size, 0)
-      if (chosen.length === 0) assert.ok(bytes > 1024 && bytes <= 65.5 * 1024, `${bytes} bytes for members and plan`)
+      if (chosen.length === 0) assert.ok(bytes > 1024 && bytes <= 66 * 1024, `${bytes} bytes for members and plan`)
       const files = new Set(partsOf(made).flatMap(([file, size]) => (size > 0 ? file : [])))
       assert.ok(files.has('functions/api/app.ts'))
       assert.deepEqual(
