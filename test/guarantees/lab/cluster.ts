@@ -63,7 +63,7 @@ export async function openCluster(setup: Setup, programs: Programs, options: Clu
   async function boot(host: number, cookie = COOKIE): Promise<void> {
     await powerOn(host, cookie)
     const { enter } = site.machine(host)
-    const withApp = [...flags, '-s', 'witness']
+    const withApp = [...flags, '-s', 'recorder']
     const starting = startErl({ name: nodeOf(host), cookie, epmdPort: EPMD_PORT, enter, flags: withApp })
     const peer = await soon(`the application on host ${host} to start`, starting)
     running.set(host, peer)

@@ -11,7 +11,7 @@ import { missingPrograms } from '../../support/programs.ts'
 export interface Programs {
   /** The file of the `rollcall` command. */
   readonly cli: string
-  /** The flags of `erl` that load the Erlang client and the witness. */
+  /** The flags of `erl` that load the Erlang client and the recorder. */
   readonly flags: readonly string[]
   remove(): Promise<void>
 }
@@ -25,7 +25,7 @@ export function missingForClusters(): string | false {
 
 export async function buildPrograms(): Promise<Programs> {
   const { directory, flags, remove } = await compileClient(defaultRelease)
-  await compile(defaultRelease, directory, join(import.meta.dirname, 'witness.erl'))
+  await compile(defaultRelease, directory, join(import.meta.dirname, 'recorder.erl'))
   await writeFile(join(directory, 'package.json'), '{ "type": "module" }')
   await promisify(execFile)(process.execPath, [BUILD, join(directory, 'dist')])
   return { cli: join(directory, 'dist/agent/cli.js'), flags, remove }

@@ -1,4 +1,4 @@
-// Reads what the nodes have recorded (witness.erl).
+// Reads what the nodes have recorded (recorder.erl).
 import type { Peer } from '../../peers/erlang/erlang.ts'
 import { hostOf } from './site.ts'
 
@@ -20,7 +20,7 @@ export interface Fault {
 
 export function connectionsOf({ node, output }: Peer): Connection[] {
   const connections: Connection[] = []
-  for (const [, change, name, at] of output().matchAll(/^witness (\w+) (\S+) (\d+)$/gm)) {
+  for (const [, change, name, at] of output().matchAll(/^recorder (\w+) (\S+) (\d+)$/gm)) {
     const peer = hostOf(name)
     const open = connections.find((each) => each.peer === peer && each.until === Infinity)
     if (change === 'nodedown' && open) open.until = Number(at)

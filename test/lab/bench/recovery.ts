@@ -31,7 +31,7 @@ const MAX_LAG_MS = 10_000
 const POLLING: Setup = {
   name: 'DNS polling',
   isCentral: false,
-  deploy: () => ({ flags: ['-eval', `spawn(witness, poll, ["${DNS_NAME}", "${addressOf(DNS_HOST)}"])`] }),
+  deploy: () => ({ flags: ['-eval', `spawn(recorder, poll, ["${DNS_NAME}", "${addressOf(DNS_HOST)}"])`] }),
 }
 
 export async function recoveryFigures(): Promise<(Figure | Skipped)[]> {

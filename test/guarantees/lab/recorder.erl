@@ -1,5 +1,5 @@
 %% The application on each node. It prints what an application sees, so its record outlasts the node.
--module(witness).
+-module(recorder).
 
 -export([start/0, poll/2]).
 
@@ -23,7 +23,7 @@ watch() ->
     watch().
 
 print(Change, Node) ->
-    io:format("witness ~s ~s ~b~n", [Change, Node, os:system_time(millisecond)]).
+    io:format("recorder ~s ~s ~b~n", [Change, Node, os:system_time(millisecond)]).
 
 %% The benchmark's baseline. Like dns_cluster, it dials each listed node every 5 s, and never disconnects one.
 poll(Name, Server) ->
