@@ -10,6 +10,7 @@ import { deliver, untilNodeRuns } from './watch.ts'
 import type { OpenSource } from '../plugins/open.ts'
 import { isDiallingSince } from '../state/dials.ts'
 import { unnamedIn } from '../state/facts.ts'
+import { isDisconnecting } from '../state/leave.ts'
 import { retiredNodes } from '../state/retired.ts'
 import type { Runner } from './runner.ts'
 
@@ -32,7 +33,8 @@ export interface Discovery {
 export const DISCOVER_TIMEOUT_MS = 30_000
 
 /**
- * Queries every source once. Waits until the loop has planned with the responses and the first dial of every peer has ended.
+ * Queries every source once. Waits until the loop has planned with the responses, and the first dial of every peer, the
+ * disconnects and this node's own leave have ended.
  * Stops earlier at the timeout, or when this node refuses the agent.
  */
 export async function discover(
@@ -78,6 +80,7 @@ export async function discover(
   async function untilIdle(childSignal: AbortSignal): Promise<void> {
     const isBusy = () => state.disconnects.running.size > 0 || isDiallingSince(state, startedAt)
     while (!childSignal.aborted && isBusy()) await nextRound()
+    await runner.until(() => childSignal.aborted || !isDisconnecting(state))
   }
 
   async function untilRefused(childSignal: AbortSignal): Promise<void> {

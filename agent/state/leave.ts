@@ -114,8 +114,13 @@ export function endRequestIfRestarted({ leave }: AgentState, incarnation: number
 }
 
 /** Whether steps 2 and 3 have ended for a command to leave. The agent's first such command has the number 1. */
-export function hasLeaveEnded({ leave }: Readonly<AgentState>, command: number): boolean {
-  return leave.announcedCount >= command && !('endsAt' in leave.removal)
+export function hasLeaveEnded(state: Readonly<AgentState>, command: number): boolean {
+  return state.leave.announcedCount >= command && !isDisconnecting(state)
+}
+
+/** Whether step 3 is in progress. */
+export function isDisconnecting({ leave }: Readonly<AgentState>): boolean {
+  return 'endsAt' in leave.removal
 }
 
 function startRemoval(state: AgentState, turn: Turn): void {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, test, type TestContext } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { runRound } from '../../../agent/once.ts'
 import { once } from '../../../cli/commands/once.ts'
 import { parseConfig } from '../../../core/config/config.ts'
@@ -47,6 +48,21 @@ test("a node's job dials the peers of its state file while its source hangs", as
   await clock.advance(2_000)
   assert.deepEqual(await distribution.list(), ['b@h'])
   await Promise.all([round, clock.advance(30_000)])
+})
+
+test("a node's job ends only when it has taken its node out of the cluster, as its plan says", async () => {
+  const web = { sources: [{ static: { nodes: [] } }], policy: { drain: '0s' } }
+  const config = parseConfig({ node: 'a@h', topologies: { web } }, { file: 'test', env: {} })
+  const { source } = createScripted(complete({ node: 'a@h', status: 'leaving' }, 'b@h'))
+  let atClose: string[]
+  const distribution = createFakeMesh('a@h', {
+    leave: () => setImmediate(),
+    close: async () => void (atClose = [...distribution.links]),
+  })
+  distribution.links.add('b@h')
+  const round = runRound(config, { log: createMemoryLog(), distribution, loadSource: async () => source })
+  await assert.rejects(round, { code: 'not_formed' })
+  assert.deepEqual(atClose, [])
 })
 
 test('a node is not alone while a source of its discovery function is down', async () => {
