@@ -2,7 +2,7 @@
 // the same id, or each would count as a restart. The next incarnation needs another, because the registry refuses an id
 // that has left. So the id is derived from the incarnation.
 import { describeError } from '../../../core/common/error.ts'
-import { memberNamed } from '../../../core/model/member.ts'
+import { memberNamed, type Observation } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Client } from '../../../clients/typescript/client.ts'
 import type { SourceContext } from '../../../sources/source.ts'
@@ -43,6 +43,20 @@ export async function leaveEarlierLease(refusal: unknown, id: string, registered
   if ((await listedId(registered)) === undefined) throw refusal
   await client.register({ node, id }, { signal })
   await client.leave({ node, id }, { signal })
+}
+
+/**
+ * Dates the leave of this incarnation now, if the response lists it. A plan ignores this node's leave in a response
+ * that it has seen before, because the node may have restarted since. The id shows that it has not.
+ */
+export function withOwnLeave(
+  observation: Observation,
+  { node, id, now }: { node: NodeName; id: string; now: number },
+): Observation {
+  const member = memberNamed(observation.members ?? [], node)
+  if (member?.status !== 'leaving' || member.id !== id) return observation
+  const others = observation.updates?.filter((update) => update.member.node !== node) ?? []
+  return { ...observation, updates: [...others, { at: now, member }] }
 }
 
 /** The node's id, if a single run has registered it. */

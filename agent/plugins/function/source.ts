@@ -13,7 +13,7 @@ import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { jitter, spread } from '../../../core/common/backoff.ts'
 import { readTokenFile } from '../../../runtime/value-file.ts'
 import { createLeaseKeeper, type LeaseKeeper, ONCE, withPreflight } from './lease.ts'
-import { type IncarnationContext, leaveEarlierLease, singleRunId } from './single-run.ts'
+import { type IncarnationContext, leaveEarlierLease, singleRunId, withOwnLeave } from './single-run.ts'
 import { withDeadline } from '../../../runtime/with-timeout.ts'
 import { createRateLimiter, failureWaitMs } from '../../../sources/shared/rate-limit.ts'
 
@@ -91,6 +91,8 @@ export function createFunctionSource({
         singleId = await singleRunId(incarnation, { client, node: self, signal })
       const registered = await keeper?.announce(signal, { members: true })
       const observation = read(registered ?? (await client.members({ signal })), source)
+      if (keeper !== undefined && self !== undefined && registered === undefined)
+        return withOwnLeave(observation, { node: self, id: id ?? singleId, now: context.now() })
       // `rollcall look` should show the registration error that an agent would get.
       if (!listenOnly || self === undefined || !options.register) return observation
       return await withPreflight(observation, () => tryRegistration(client, self, signal))

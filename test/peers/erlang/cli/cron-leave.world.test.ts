@@ -17,13 +17,13 @@ const cookie = 'cron'
 const origin = { file: 'test', env: {} }
 
 /** Starts two nodes, and connects them with one job each. */
-async function setUp(t: TestContext) {
+async function setUp(t: TestContext, interval = '100ms') {
   const log = createFakeLog()
   const epmd = await startEpmd()
   t.after(() => epmd.stop())
   const directory = await temporaryDirectory()
   t.after(() => directory.remove())
-  const web = { interval: '100ms', sources: [{ registry: { store: 'memory', ttl: '10m' } }] }
+  const web = { interval, sources: [{ registry: { store: 'memory', ttl: '10m' } }] }
   const { url, close } = await serve({ config: parseConfig({ topologies: { web } }, origin), log, port: 0 })
   t.after(close)
   const client = createClient({ url, topology: 'web' })
@@ -73,6 +73,15 @@ suite('a node with its own cron job', { skip: missingPrograms('erl', 'epmd'), ti
     await runJobs()
     assert.equal(await a.evaluate('nodes()'), `['${B}']`)
     assert.equal((await listed(B))?.status, 'up')
+  })
+
+  test('stays out after a leave while the function repeats a cached list', async (t) => {
+    const { b, runJobs, leave } = await setUp(t, '1h')
+    await leave(B)
+    for (let minute = 0; minute < 5; minute++) {
+      await runJobs()
+      assert.equal(await b.evaluate('nodes()'), '[]')
+    }
   })
 
   test('leaves a lease that an earlier release has taken, but not that of a running agent', async (t) => {
