@@ -55,7 +55,9 @@ async function runWorldTests(): Promise<boolean> {
   console.log('Packing the package...')
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-packed-'))
   process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
-  process.env.PACKED_TARBALL = await pack(directory)
+  const { tarball, cli } = await pack(directory)
+  process.env.PACKED_TARBALL = tarball
+  process.env.BUILT_CLI = cli
 
   console.log('Running the tests with real programs...')
   const queues = [

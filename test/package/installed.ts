@@ -91,7 +91,7 @@ export async function installPackage(bin: string): Promise<Installed> {
   const remove = () => rm(top, { recursive: true, force: true })
   try {
     // test/run.ts packs once for all test files.
-    const tarball = process.env.PACKED_TARBALL ?? (await pack(top))
+    const tarball = process.env.PACKED_TARBALL ?? (await pack(top)).tarball
     const directory = join(top, 'consumer')
     await mkdir(directory)
     await writeFile(join(directory, 'package.json'), '{ "private": true, "type": "module" }')
@@ -117,8 +117,8 @@ export function commandOf({ directory }: Installed, { bin }: PromisedNode): Comm
   return { program: () => [join(bin, 'node'), join(directory, 'node_modules/.bin/rollcall')] }
 }
 
-/** Packs a copy of the sources in the directory `top`, so that the checkout does not change. Returns the tarball. */
-export async function pack(top: string): Promise<string> {
+/** Builds and packs a copy of the sources in the directory `top`, so that the checkout does not change. */
+export async function pack(top: string): Promise<{ tarball: string; cli: string }> {
   const checkout = join(top, 'checkout')
   const filter = (path: string) => !/infra.aws.(node_modules|dist)$/.test(path)
   for (const name of [...SOURCES, ...PUBLISHED])
@@ -129,7 +129,7 @@ export async function pack(top: string): Promise<string> {
   }
   await symlink(join(ROOT, 'node_modules'), join(checkout, 'node_modules'))
   await run(['npm', 'pack', '--pack-destination', top], { cwd: checkout, bin: dirname(process.execPath) })
-  return join(top, `rollcall-${manifest.version}.tgz`)
+  return { tarball: join(top, `rollcall-${manifest.version}.tgz`), cli: join(checkout, manifest.bin.rollcall) }
 }
 
 function unreachable(error: Error): string {

@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { soon } from './until.ts'
 
-const CLI = fileURLToPath(new URL('../../cli/main.ts', import.meta.url))
+/** The file of the `rollcall` command. `npm run test:world` builds the bundle, which starts in a third of the time. */
+export const CLI = process.env.BUILT_CLI ?? fileURLToPath(new URL('../../cli/main.ts', import.meta.url))
 
 // A test with a process that does not end, or does not say what it should, fails after this time. Without a limit it would only hang.
 const [END_MS, WORD_MS] = [60_000, 100_000]
@@ -35,7 +36,7 @@ export interface CliOptions {
   env?: Record<string, string>
   /**
    * The program that runs the command line.
-   * @default the one that runs the sources
+   * @default Node.js with {@link CLI}
    */
   program?: readonly [string, ...string[]]
 }

@@ -26,7 +26,11 @@ export function missingForClusters(): string | false {
 export async function buildPrograms(): Promise<Programs> {
   const { directory, flags, remove } = await compileClient(defaultRelease)
   await compile(defaultRelease, directory, join(import.meta.dirname, 'recorder.erl'))
+  return { cli: process.env.BUILT_CLI ?? (await buildCli(directory)), flags, remove }
+}
+
+async function buildCli(directory: string): Promise<string> {
   await writeFile(join(directory, 'package.json'), '{ "type": "module" }')
   await promisify(execFile)(process.execPath, [BUILD, join(directory, 'dist')])
-  return { cli: join(directory, 'dist/agent/cli.js'), flags, remove }
+  return join(directory, 'dist/agent/cli.js')
 }

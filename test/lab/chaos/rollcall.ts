@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import { fileURLToPath } from 'node:url'
+import { CLI } from '../../support/cli-process.ts'
 import type { Host } from '../../support/namespaces.ts'
 
 export type LogEntry = Readonly<Record<string, unknown>>
@@ -24,7 +24,6 @@ export interface RollcallOptions {
   readonly upAt: string
 }
 
-const CLI = fileURLToPath(new URL('../../../cli/main.ts', import.meta.url))
 // Enough lines to understand a failed test.
 const KEPT_LINES = 200
 

@@ -5,14 +5,13 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, suite, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { runCli, temporaryDirectory } from '../../support/cli-process.ts'
+import { CLI, runCli, temporaryDirectory } from '../../support/cli-process.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import { ec2Page, serveAws } from '../../support/aws-server.ts'
 import { type Moto, startMoto } from './moto.ts'
 import { createNetwork, missingNamespaces, type Network } from '../../support/namespaces.ts'
 import { missingPrograms } from '../../support/programs.ts'
 
-const CLI = fileURLToPath(new URL('../../../cli/main.ts', import.meta.url))
 const SERVICES = fileURLToPath(new URL('pod-services.ts', import.meta.url))
 const TOKEN = 'token-of-the-pod'
 

@@ -3,9 +3,8 @@ import assert from 'node:assert/strict'
 import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import { generateInitFiles } from '../../../cli/init/platform.ts'
-import { startCli, temporaryDirectory } from '../../support/cli-process.ts'
+import { CLI, startCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { blocks, readDocument } from '../../support/documents.ts'
 import { createNetwork, type Host, missingNamespaces, withResolvConf } from '../../support/namespaces.ts'
 import { missingReleases } from '../../support/otp.ts'
@@ -18,7 +17,6 @@ import { createNamespace } from '../kubernetes/namespace.ts'
 import { lendPort } from '../kubernetes/pod.ts'
 import { buildRelease, ELIXIR_OTP, type RunningRelease } from './releases.ts'
 
-const CLI = fileURLToPath(new URL('../../../cli/main.ts', import.meta.url))
 const COOKIE = 'the-cookie-of-all-builds'
 
 /** An application that prints its name and `Node.list()`, and again whenever that changes. */

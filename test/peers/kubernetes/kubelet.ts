@@ -6,12 +6,11 @@ import { isIPv6 } from 'node:net'
 import { basename, join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import type { PodSpec, Volume } from '../../infra/manifests.ts'
-import { type Running, startCli } from '../../support/cli-process.ts'
+import { CLI, type Running, startCli } from '../../support/cli-process.ts'
 import type { Host } from '../../support/namespaces.ts'
 import type { ControlPlane } from './control-plane.ts'
 import { enterPod, type Probed, startHttpClient } from './pod.ts'
 
-const CLI = new URL('../../../cli/main.ts', import.meta.url).pathname
 // A kubelet probes every 10 s. That would only make the tests slower.
 const SYNC_MS = 200
 

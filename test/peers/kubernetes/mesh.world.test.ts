@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Running, startCli, temporaryDirectory } from '../../support/cli-process.ts'
+import { CLI, type Running, startCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { createControlPlane } from './control-plane.ts'
 import { COUNT_NODEDOWN, NODEDOWNS, type Peer, startEpmd, startErl } from '../erlang/erlang.ts'
 import { createNamespace } from './namespace.ts'
@@ -9,7 +9,6 @@ import { createNetwork, missingNamespaces } from '../../support/namespaces.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { until } from '../../support/until.ts'
 
-const CLI = new URL('../../../cli/main.ts', import.meta.url).pathname
 const COOKIE = 'cluster'
 const EPMD_PORT = 4369
 const CONFIG = JSON.stringify({

@@ -2,14 +2,13 @@ import assert from 'node:assert/strict'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { startCli, temporaryDirectory } from '../../support/cli-process.ts'
+import { CLI, startCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { startEpmd, startErl } from '../erlang/erlang.ts'
 import { startNamed } from '../dns/named.ts'
 import { createNetwork, missingNamespaces, withResolvConf } from '../../support/namespaces.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { until } from '../../support/until.ts'
 
-const CLI = new URL('../../../cli/main.ts', import.meta.url).pathname
 const COOKIE = 'pods'
 const EPMD_PORT = 4369
 

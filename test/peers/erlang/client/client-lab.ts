@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, type TestContext } from 'node:test'
-import { type Running, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
+import { CLI, type Running, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { createNetwork, type Host, missingNamespaces } from '../../../support/namespaces.ts'
 import { missingReleases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
@@ -15,7 +15,6 @@ import { type ClientVersion, type CompiledClient, compileClient, meshOf, startCl
 export const PATIENT = 'join_timeout => 3600000'
 export const COOKIE = 'lab'
 
-const CLI = join(import.meta.dirname, '../../../../cli/main.ts')
 const EPMD_PORT = 4369
 const LIGHT = ['+S', '1', '+sbwt', 'none', '+sbwtdcpu', 'none', '+sbwtdio', 'none']
 // Counts each event, in a table that outlives the expression.

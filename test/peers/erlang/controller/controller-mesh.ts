@@ -1,13 +1,12 @@
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { type Ended, type Running, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
+import { CLI, type Ended, type Running, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { type Epmd, freeze, type Peer, type PeerOptions, startEpmd, startErl } from '../erlang.ts'
 import { compile } from '../client/erlang-client.ts'
 import { soon, until } from '../../../support/until.ts'
 
 const APP = fileURLToPath(new URL('controller_app.erl', import.meta.url))
-const CLI = fileURLToPath(new URL('../../../../cli/main.ts', import.meta.url))
 /** The cookie of the nodes and their controllers. */
 export const COOKIE = 'controlled'
 // Reached only when a test fails.

@@ -3,9 +3,8 @@ import { execFile, execFileSync } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { startCli, temporaryDirectory } from '../../../support/cli-process.ts'
+import { CLI, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { startEpmd, startErl } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { startNamed } from '../../dns/named.ts'
@@ -13,7 +12,6 @@ import { createNetwork, type Host, missingNamespaces } from '../../../support/na
 import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
 
-const CLI = fileURLToPath(new URL('../../../../cli/main.ts', import.meta.url))
 const COOKIE = 'six'
 const LISTEN = 8_788
 

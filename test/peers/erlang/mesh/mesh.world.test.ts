@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import type { Plan } from '../../../../core/plan/types.ts'
 import { COUNT_NODEDOWN, NODEDOWNS, type Peer, startElixir, startErl } from '../erlang.ts'
+import { CLI } from '../../../support/cli-process.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { type Named, startNamed } from '../../dns/named.ts'
 import { missingPrograms } from '../../../support/programs.ts'
@@ -18,7 +19,6 @@ import { until } from '../../../support/until.ts'
 const skip = missingPrograms('erl', 'elixir', 'named', 'nsupdate')
 
 const COOKIE = 'mesh'
-const CLI = new URL('../../../../cli/main.ts', import.meta.url).pathname
 const nodeAt = (last: number) => `app@127.0.0.${last}`
 const record = (last: number) => `app.mesh.test. 0 A 127.0.0.${last}`
 

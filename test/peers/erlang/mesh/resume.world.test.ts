@@ -1,13 +1,11 @@
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { startCli, temporaryDirectory } from '../../../support/cli-process.ts'
+import { CLI, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { releases } from '../../../support/otp.ts'
 import { COOKIE, type Lab, labSuite, openLab } from '../client/client-lab.ts'
 import { lossesOf, meshOf } from '../client/erlang-client.ts'
 import type { Peer } from '../erlang.ts'
 
-const CLI = join(import.meta.dirname, '../../../../cli/main.ts')
 const HOSTS = [1, 2, 3]
 // A tick would close the stale connections too.
 const NO_TICKS = ['-kernel', 'net_ticktime', '3600']

@@ -1,14 +1,12 @@
 // The limits of the probe. test/guarantees/ shows that it keeps a node out without harm, on the default OTP release.
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { startCli, temporaryDirectory } from '../../../support/cli-process.ts'
+import { CLI, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import { COOKIE, filterPackets, labSuite, openLab } from '../client/client-lab.ts'
 import { lossesOf, meshOf } from '../client/erlang-client.ts'
 
-const CLI = join(import.meta.dirname, '../../../../cli/main.ts')
 const otp = releases.at(-1)
 
 /** Nodes 1 and 2 are connected, and node 3 is new. Only node 1 gets a sidecar. */

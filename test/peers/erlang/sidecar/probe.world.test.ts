@@ -3,9 +3,8 @@ import { execFileSync } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { suite, type TestContext, test } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
-import { startCli, temporaryDirectory } from '../../../support/cli-process.ts'
+import { CLI, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { type Peer, type PeerOptions, startEpmd, startErl } from '../erlang.ts'
 import { createNetwork, type Host, missingNamespaces } from '../../../support/namespaces.ts'
@@ -13,7 +12,6 @@ import { environmentOf, missingReleases, releases } from '../../../support/otp.t
 import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
 
-const CLI = fileURLToPath(new URL('../../../../cli/main.ts', import.meta.url))
 const cookie = 'probe'
 const log = { debug() {}, info() {}, warn() {}, error() {} }
 // Each host has a network of its own, so no port is taken.

@@ -9,7 +9,7 @@ import type { Distribution } from '../../../../agent/distributions/distribution.
 import { openDistribution } from '../../../../agent/run/open-driver.ts'
 import type { AgentPlan } from '../../../../agent/state/agent-plan.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
-import { startCli, temporaryDirectory } from '../../../support/cli-process.ts'
+import { CLI, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { createFakeLog } from '../../../support/fakes.ts'
 import { createManualClock } from '../../../support/manual-clock.ts'
 import { type Peer, type PeerOptions, startEpmd, startErl } from '../erlang.ts'
@@ -86,7 +86,6 @@ async function observe({ directory, enter = [], ...site }: Site) {
   return { readyz, metrics: metrics.body, once }
 }
 
-const CLI = new URL('../../../../cli/main.ts', import.meta.url).pathname
 const ASK = `fetch(process.argv[1]).then(async (response) => console.log(JSON.stringify({ status: response.status, body: await response.text() })))`
 
 /** Checks what the user sees if no node can be connected, with the cause of each failure. */
