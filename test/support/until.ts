@@ -3,6 +3,9 @@ import { setTimeout } from 'node:timers/promises'
 /** Only a test that hangs reaches this limit, also on a busy machine. */
 export const HANG_MS = 180_000
 
+// A condition that starts a process, or asks many nodes, would otherwise keep a core busy.
+const PAUSE = { factor: 8, maxMs: 400 }
+
 interface UntilOptions {
   timeoutMs?: number
   intervalMs?: number
@@ -22,12 +25,14 @@ export async function until(
   const deadline = performance.now() + timeoutMs
   let last: unknown
   while (performance.now() < deadline) {
+    const startedAt = performance.now()
     try {
       if (await condition()) return
     } catch (error) {
       last = error
     }
-    await setTimeout(intervalMs)
+    const tookMs = performance.now() - startedAt
+    await setTimeout(Math.max(intervalMs, Math.min(PAUSE.factor * tookMs, PAUSE.maxMs)))
   }
   throw new Error(`waited ${timeoutMs} ms in vain for: ${what}\n${hint()}`, { cause: last })
 }
