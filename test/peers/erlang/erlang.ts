@@ -193,7 +193,7 @@ const reported = new Set<string>()
 
 /** Prints each release once, as its node reports it. */
 function report(release: string): void {
-  if (!reported.has(release)) console.log(`OTP ${release}`)
+  if (!reported.has(release)) console.error(`OTP ${release}`)
   reported.add(release)
 }
 
