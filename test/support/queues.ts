@@ -1,5 +1,5 @@
-// Runs several queues of test files at once, with one report. `node --test` has one queue, in alphabetical order. There,
-// a directory of CPU-bound tests overloads the machine, and a directory of tests that wait leaves it idle.
+// Runs several queues of test files at once, with one report. `node --test` has one queue, in alphabetical order.
+// There, a directory of CPU-bound tests overloads the machine, and a directory of tests that wait leaves it idle.
 import { PassThrough } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { run } from 'node:test'

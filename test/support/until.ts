@@ -13,9 +13,9 @@ interface UntilOptions {
 }
 
 /**
- * Resolves when `condition` holds. Polls (by default every 50 ms), because other processes send no notification. If the condition throws, it does not
- * hold yet. Rejects after `timeoutMs` (by default 3 min). The error contains the awaited condition, the
- * last error and the result of `hint`.
+ * Resolves when `condition` holds. Polls (by default every 50 ms), because other processes send no notification. If the
+ * condition throws, it does not hold yet. Rejects after `timeoutMs` (by default 3 min). The error contains the awaited
+ * condition, the last error and the result of `hint`.
  */
 export async function until(
   what: string,

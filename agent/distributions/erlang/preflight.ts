@@ -47,8 +47,8 @@ const RULES = `{
 
 /**
  * An Erlang fun that probes a peer, and returns `ok` or the step that fails. It returns `unsupported` where it cannot
- * imitate the dial: with a custom carrier, or with TLS options that are not in `-ssl_dist_optfile`. `StepMs` limits each
- * step after name resolution. `Probe` runs in its own process, so that its sockets close when it ends.
+ * imitate the dial: with a custom carrier, or with TLS options that are not in `-ssl_dist_optfile`. `StepMs` limits
+ * each step after name resolution. `Probe` runs in its own process, so that its sockets close when it ends.
  */
 export const PROBE_FUN = `fun(Peer, StepMs) ->
   Supervisor = self(),
