@@ -35,6 +35,12 @@ export const releases: readonly string[] =
   process.env.OTP === undefined ? [...new Set([own, ...OTHERS])].sort() : [process.env.OTP]
 
 /**
+ * The releases for the details of how nodes join and leave. The usual run has only the newest, because the nodes of
+ * test/guarantees/ run on the one in PATH.
+ */
+export const joinReleases: readonly string[] = isFull ? releases : releases.slice(-1)
+
+/**
  * Whether to skip a test that needs these releases and programs, as {@link missingPrograms}. With `PEERS=required` the test runs without
  * a missing release, and fails by its own name.
  */

@@ -64,6 +64,7 @@ export const OUTAGES: readonly Scenario[] = [
   },
   {
     name: 'rollcall cut off',
+    slowIn: ['cron per node'],
     nodes: [1, 2, 3],
     async run(cluster, expect) {
       const heal = cutOffDiscovery(cluster)
@@ -95,6 +96,7 @@ export const OUTAGES: readonly Scenario[] = [
 function wrongLookups(name: string, missing: readonly number[]): Scenario {
   return {
     name,
+    slowIn: ['cron per node'],
     nodes: [1, 2, 3, 4],
     async run(cluster, expect) {
       await cluster.delist(...missing)

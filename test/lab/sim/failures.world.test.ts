@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { itInFullRun } from '../../support/suites.ts'
 import { invariants } from './invariants/all.ts'
 import { runMeasured } from './run-measured.ts'
 import { libcluster } from './algorithms/libcluster.ts'
@@ -11,7 +12,7 @@ import type { Algorithm } from './world.ts'
 
 const SEED = 1
 
-test(`${scaling.name}: no staying node is disconnected, and no stopped node is dialled`, async () => {
+itInFullRun(`${scaling.name}: no staying node is disconnected, and no stopped node is dialled`, async () => {
   const { metrics, violations, world } = await runMeasured(scaling, { seed: SEED, invariants })
   assert.deepEqual(violations, [])
   assert.deepEqual([metrics.wrongCuts, metrics.deadDialled], [0, 0])

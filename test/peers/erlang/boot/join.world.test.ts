@@ -9,7 +9,7 @@ import { startNamed } from '../../dns/named.ts'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { missingNamespaces, withResolvConf } from '../../../support/namespaces.ts'
-import { missingReleases, releases } from '../../../support/otp.ts'
+import { joinReleases, missingReleases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
 import { type Controller, COOKIE } from '../controller/controller-mesh.ts'
@@ -51,7 +51,7 @@ async function bootThree(lab: BootLab, optionsOf: (number: number) => BootOption
   return third
 }
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   suite(`A node on OTP ${otp} has its peers and their global names at its start`, {
     skip: skip || missingReleases([otp]),
     timeout: 600_000,

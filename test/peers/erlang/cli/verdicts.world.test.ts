@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
+import { isFull } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { LAB_TEST, openLab } from '../controller/names-lab.ts'
 
@@ -47,6 +48,9 @@ const NOTHING_WORKS = {
   connected: 0,
   readyNodes: [],
 }
+
+/** The full run judges each row with and without a basename, and the usual run alternates. */
+const basenamesOf = (row: number) => [undefined, 'app'].filter((_, index) => isFull || index === row % 2)
 
 const numbersTo = (count: number) => Array.from({ length: count }, (_, index) => index + 1)
 
@@ -101,7 +105,7 @@ function untilSettled(lab, { connected, failing, code, host = 0 }) {
 }
 
 describe('every reader agrees with the nodes', { concurrency: 2, skip: LAB_TEST.skip }, () => {
-  for (const { name, fault, count = 3, healthy, ...expected } of ROWS) {
+  for (const [row, { name, fault, count = 3, healthy, ...expected }] of ROWS.entries()) {
     test(name, { timeout: 900_000 }, async (t) => {
       const lab = await openLab(t, count)
       const peers = await Promise.all(
@@ -123,7 +127,7 @@ describe('every reader agrees with the nodes', { concurrency: 2, skip: LAB_TEST.
         }
       }
 
-      for (const basename of [undefined, 'app']) {
+      for (const basename of basenamesOf(row)) {
         await t.test(`a controller ${basename ? 'with' : 'without'} a basename`, async () => {
           const once = await lab.run(['once'], { basename })
           await askNodes()

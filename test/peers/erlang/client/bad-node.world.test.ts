@@ -3,7 +3,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { addLatency } from '../../../support/latency.ts'
-import { releases } from '../../../support/otp.ts'
+import { joinReleases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
@@ -41,7 +41,7 @@ async function withTls(t: TestContext): Promise<LabOptions> {
   return { flags: makeCertificates(directory.path, names.join()).flags }
 }
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   describe(`a node that cannot reach a member, on OTP ${otp}`, labSuite(otp), () => {
     it('stays out until the repair, is named by all, and keeps no other newcomer out', async (t) => {
       const lab = await openLab(t, otp)

@@ -1,7 +1,7 @@
 // The check before a join must keep out no node that joins safely without it.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { releases } from '../../../support/otp.ts'
+import { joinReleases } from '../../../support/otp.ts'
 import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
 import { until } from '../../../support/until.ts'
 import { COOKIE, filterPackets, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
@@ -11,7 +11,7 @@ const RELEASED = '9a30122'
 const NEW_CONNECTION = 'tcp flags & (syn | ack) == syn'
 const PROBE = '{rollcall_handshake, probe, 1}'
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   describe(`the client on OTP ${otp} joins`, labSuite(otp), () => {
     it('through firewalls that allow only one direction', async (t) => {
       const lab = await openLab(t, otp)

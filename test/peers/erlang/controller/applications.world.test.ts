@@ -11,7 +11,7 @@ import { basenameOf, hostOf } from '../../../../core/model/node-name.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { blocks, readDocument } from '../../../support/documents.ts'
 import { freePort } from '../../../support/free-ports.ts'
-import { missingReleases, releases } from '../../../support/otp.ts'
+import { joinReleases, missingReleases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import { compile } from '../client/erlang-client.ts'
 import type { Peer } from '../erlang.ts'
@@ -30,7 +30,7 @@ const HOLD_HANDSHAKES = `
 const atAll = (peers: readonly Peer[], expression: string) =>
   Promise.all(peers.map(({ evaluate }) => evaluate(expression)))
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   suite(`A controller and its applications, on OTP ${otp}`, {
     skip: missingReleases([otp], 'epmd'),
     timeout: 600_000,

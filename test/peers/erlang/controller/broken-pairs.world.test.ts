@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
-import { missingReleases, releases } from '../../../support/otp.ts'
+import { joinReleases, missingReleases } from '../../../support/otp.ts'
 import { compile } from '../client/erlang-client.ts'
 import type { Peer } from '../erlang.ts'
 import { openControlledMesh, seen } from './controller-mesh.ts'
@@ -56,7 +56,7 @@ async function certificatesIn(t: TestContext) {
   return { tls: ofUsual.tls, usual: ofUsual.flags, member: ofMember.flags, wary: ofWary.flags }
 }
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   for (const carrier of ['TCP', 'TLS']) {
     test(`no member loses a connection to a newcomer that cannot reach one of them, over ${carrier} on OTP ${otp}`, {
       skip: missingReleases([otp], 'epmd', 'openssl'),
