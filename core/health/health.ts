@@ -1,0 +1,154 @@
+// The health of a cluster, as one pure function of its members and their reports (report.ts). It decides which missing
+// connections are faults (gaps.ts), finds their causes (faults.ts), and puts those into words (reasons.ts).
+//
+// Invariant: `connected` needs a complete list of members, and from each of them a current report that has all its
+// peers. Whatever else is not a fault is `unknown`.
+import type { Member, Observation } from '../model/member.ts'
+import type { NodeName } from '../model/node-name.ts'
+import { faultsOf } from './faults.ts'
+import { type Gap, gapsOf, type Reporter } from './gaps.ts'
+import { describeDoubts, describeFaults, type Doubt, type HealthReason } from './reasons.ts'
+import type { MissingPeer, StoredReport } from './report.ts'
+
+/** The statuses of a cluster. */
+export const HEALTH_STATUSES = ['connected', 'degraded', 'unknown'] as const
+/** Above this many members, the health omits each one's missing peers. It could exceed the size limit of a response. */
+export const MAX_DETAILED_MEMBERS = 1_000
+
+/** A node's last report, and until when it counts, in ms since the Unix epoch. */
+export interface KeptReport {
+  readonly report: StoredReport
+  readonly until: number
+}
+
+/** The input of {@link healthOf}. */
+export interface HealthInput {
+  readonly members: readonly Member[]
+  /** The merged outcome of the sources. */
+  readonly outcome: Observation['outcome']
+  readonly reportOf: (node: NodeName) => KeptReport | undefined
+  /** Whether the topology's mesh is partial. A sidecar has its own setting, which its report has. */
+  readonly isPartial: boolean
+  readonly now: number
+}
+
+/** Whether the members of a topology are connected. */
+export interface Health {
+  readonly status: (typeof HEALTH_STATUSES)[number]
+  /** The verdict in one sentence. Unless it is `connected`, this is the message of the first reason. */
+  readonly message: string
+  /** The faults, and then what is unknown. */
+  readonly reasons: readonly HealthReason[]
+  readonly mesh: 'full' | 'partial'
+  readonly members: readonly MemberHealth[]
+}
+
+/** The health of one member. A member that misses only nodes that are out is `connected`. */
+export interface MemberHealth {
+  readonly node: NodeName
+  readonly status: Health['status'] | 'leaving'
+  /** Its last report, however old. `missing` is absent if the report no longer counts. */
+  readonly report?: ReportSummary | undefined
+}
+
+interface ReportSummary extends Pick<StoredReport, 'version' | 'connected' | 'expected'> {
+  readonly ageMs: number
+  readonly missing?: readonly MissingPeer[] | undefined
+}
+
+/** Derives the health of a cluster, in time linear in the number of members. */
+export function healthOf(input: HealthInput): Health {
+  const { members, reportOf, now } = input
+  const names = new Set(members.filter(({ status }) => status === 'up').map(({ node }) => node))
+  const current = reportersOf(names, input)
+  const gaps = gapsOf(names, current)
+  const faults = faultsOf(
+    names,
+    current,
+    gaps.filter(({ isFault }) => isFault),
+  )
+  const faultReasons = describeFaults(faults)
+  const faulty = new Set(faultReasons.flatMap(({ nodes }) => nodes))
+  const { reporters } = faults
+  const doubts = doubtsOf(names, { reporters, gaps, faulty, placed: new Set(faults.sides.flat()), reportOf })
+  const reasons = [...faultReasons, ...describeList(names.size, input.outcome), ...describeDoubts(doubts)]
+  const isPartial = input.isPartial || [...current.values()].some(({ partial }) => partial)
+
+  function memberHealth({ node, status }: Member): MemberHealth {
+    const doubtful = doubts.has(node) ? 'unknown' : 'connected'
+    const own = status === 'leaving' ? status : faulty.has(node) ? 'degraded' : doubtful
+    const report = reportOf(node)?.report
+    if (report === undefined) return { node, status: own }
+    const { version, connected, expected, at } = report
+    const isDetailed = reporters.has(node) && members.length <= MAX_DETAILED_MEMBERS
+    const missing = isDetailed ? report.missing.map(({ since: _since, ...peer }) => peer) : undefined
+    return { node, status: own, report: { version, connected, expected, ageMs: Math.max(0, now - at), missing } }
+  }
+
+  return {
+    status: faultReasons.length > 0 ? 'degraded' : reasons.length > 0 ? 'unknown' : 'connected',
+    message: reasons[0]?.message ?? describeConnected(names.size, isPartial),
+    reasons,
+    mesh: isPartial ? 'partial' : 'full',
+    members: members.map(memberHealth),
+  }
+}
+
+function reportersOf(names: ReadonlySet<NodeName>, { reportOf, isPartial, now }: HealthInput): Map<NodeName, Reporter> {
+  const reporters = new Map<NodeName, Reporter>()
+  for (const node of names) {
+    const kept = reportOf(node)
+    // After the clock was set back, a report from the future would count for too long.
+    if (kept === undefined || Math.abs(now - kept.report.at) > kept.until - kept.report.at) continue
+    const { version, connected, expected, missing, firstPeer, at, since } = kept.report
+    const partial = isPartial || kept.report.partial
+    const namesAll = connected + missing.length >= expected
+    const expectsAll = !partial && expected >= names.size - 1
+    reporters.set(node, { version, connected, expected, missing, firstPeer, at, since, partial, namesAll, expectsAll })
+  }
+  return reporters
+}
+
+interface Findings extends Pick<HealthInput, 'reportOf'> {
+  readonly reporters: ReadonlyMap<NodeName, Reporter>
+  readonly gaps: readonly Gap[]
+  readonly faulty: ReadonlySet<NodeName>
+  /** The members on any side of a split, which explains the missing peers that they do not name. */
+  readonly placed: ReadonlySet<NodeName>
+}
+
+/** Finds the members that have no fault, and are not known to be connected either. */
+function doubtsOf(names: ReadonlySet<NodeName>, findings: Findings): Map<NodeName, Doubt> {
+  const { reporters, gaps, faulty, placed, reportOf } = findings
+  const doubts = new Map<NodeName, Doubt>()
+  for (const { from, to } of gaps) {
+    if (faulty.has(from) || faulty.has(to)) continue
+    const isFromNew = reporters.get(from)?.connected === 0 && (reporters.get(to)?.connected ?? 0) > 0
+    doubts.set(isFromNew ? from : to, 'pending')
+  }
+  for (const node of names) {
+    if (faulty.has(node) || doubts.has(node)) continue
+    const reporter = reporters.get(node)
+    if (reporter === undefined) doubts.set(node, reportOf(node) ? 'old_report' : 'no_report')
+    else if (!reporter.namesAll && !placed.has(node)) doubts.set(node, 'incomplete_report')
+  }
+  // All nodes lack a member that they have yet to hear of, so they are named only if that member is not.
+  if (faulty.size + doubts.size > 0) return doubts
+  for (const [node, { partial, expectsAll }] of reporters) {
+    if (!partial && !expectsAll) doubts.set(node, 'incomplete_report')
+  }
+  return doubts
+}
+
+function describeList(count: number, outcome: HealthInput['outcome']): HealthReason[] {
+  if (outcome === 'complete') {
+    return count > 0 ? [] : [{ code: 'no_members', message: 'No source lists a member that is up.', nodes: [] }]
+  }
+  const cause = outcome === 'failed' ? 'no source responds' : 'a source is partial or failing'
+  return [{ code: 'incomplete_list', message: `The list of members may be incomplete: ${cause}.`, nodes: [] }]
+}
+
+function describeConnected(count: number, isPartial: boolean): string {
+  if (count === 1) return 'The only member is running.'
+  return `All ${count} members are connected to ${isPartial ? 'their peers in a partial mesh' : 'each other'}.`
+}

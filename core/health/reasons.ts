@@ -1,0 +1,89 @@
+// The reasons why a cluster is not known to be connected, each as one sentence.
+import { listNames } from '../common/excerpt.ts'
+import type { NodeName } from '../model/node-name.ts'
+import { append, type Faults } from './faults.ts'
+import type { Gap } from './gaps.ts'
+
+/** Why a cluster is degraded, or why its health is unknown. */
+export interface HealthReason {
+  readonly code: 'node_out' | 'split' | 'pair_apart' | 'no_members' | 'incomplete_list' | keyof typeof UNKNOWN
+  readonly message: string
+  /** The members that it is about. For a split, those outside the largest side. */
+  readonly nodes: readonly NodeName[]
+  /** The most frequent error code of their dials. */
+  readonly error?: string | undefined
+  /** The members on each side of a split, largest side first. */
+  readonly sides?: readonly (readonly NodeName[])[] | undefined
+}
+
+const UNKNOWN = {
+  pending: (names: string) => `Waiting for ${names}, which may be starting or stopping.`,
+  no_report: (names: string) => `No report has arrived from ${names}.`,
+  old_report: (names: string) => `No recent report has arrived from ${names}.`,
+  incomplete_report: (names: string) => `Not all members are in the last report from ${names}.`,
+}
+
+// docs/reference/errors.md explains the other codes.
+const CAUSES = new Map([
+  ['cookie_rejected', 'the cookies differ'],
+  ['port_unreachable', 'the distribution port is unreachable'],
+  ['epmd_unreachable', 'the host or its epmd is unreachable'],
+  ['not_registered', 'the node is not running'],
+  ['handshake_timeout', 'the node does not respond'],
+  ['pair_apart', 'two nodes cannot reach each other'],
+  ['connect_failed', 'check the cookie and the distribution port'],
+])
+const MAX_SIDES = 3
+
+/** Describes the faults of a cluster. Nodes that are out with the same error share a reason. */
+export function describeFaults({ out, sides, across, pairs }: Faults): HealthReason[] {
+  const byError = new Map<string | undefined, NodeName[]>()
+  for (const [node, gaps] of out) {
+    // The dials to a node say more about it than its own.
+    append(byError, errorOf(gaps.filter(({ to }) => to === node)) ?? errorOf(gaps), node)
+  }
+  const reasons = Array.from(byError, ([error, nodes]) => {
+    const fact = `${listNames(nodes.sort())} ${nodes.length === 1 ? 'is' : 'are'} out of the cluster`
+    return withError({ code: 'node_out', message: fact, nodes }, error)
+  })
+  if (sides.length > 0) reasons.unshift(withError(describeSplit(sides), errorOf(across)))
+  if (pairs.length > 0) reasons.push(withError(describePairs(pairs), errorOf(pairs)))
+  return reasons
+}
+
+function describeSplit(sides: Faults['sides']): HealthReason {
+  const named = sides.slice(0, MAX_SIDES).map((nodes) => `${nodes.length} (${listNames(nodes)})`)
+  const rest = sides.length > MAX_SIDES ? [`${sides.length - MAX_SIDES} more sides`] : []
+  const message = `The members are split into ${[...named, ...rest].join(' and ')}`
+  return { code: 'split', message, nodes: sides.slice(1).flat(), sides }
+}
+
+function describePairs(gaps: readonly Gap[]): HealthReason {
+  const pairs = [...new Set(gaps.map(({ from, to }) => [from, to].sort().join(' and ')))]
+  const others = pairs.length > 1 ? `, like ${pairs.length - 1} more of the pairs` : ''
+  const nodes = [...new Set(gaps.flatMap(({ from, to }) => [from, to]))]
+  return { code: 'pair_apart', message: `${pairs[0]} are not connected to each other${others}`, nodes }
+}
+
+function withError(reason: HealthReason, error: string | undefined): HealthReason {
+  if (error === undefined) return { ...reason, message: `${reason.message}.` }
+  const cause = CAUSES.get(error) ?? 'the dials fail'
+  return { ...reason, message: `${reason.message}: ${cause} (${error}).`, error }
+}
+
+function errorOf(gaps: readonly Gap[]): string | undefined {
+  const byCode = new Map<string, Gap[]>()
+  for (const gap of gaps) if (gap.code) append(byCode, gap.code, gap)
+  const [[code] = []] = [...byCode].sort(([, a], [, b]) => b.length - a.length)
+  return code
+}
+
+/** Why nothing is known about a member's connections. */
+export type Doubt = keyof typeof UNKNOWN
+
+/** Describes the members whose health is unknown, with one reason for each kind of doubt. */
+export function describeDoubts(doubts: ReadonlyMap<NodeName, Doubt>): HealthReason[] {
+  const byCode = new Map<Doubt, NodeName[]>()
+  for (const [node, code] of doubts) append(byCode, code, node)
+  return Array.from(byCode, ([code, nodes]) => ({ code, message: UNKNOWN[code](listNames(nodes)), nodes }))
+}

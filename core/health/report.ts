@@ -1,0 +1,105 @@
+// What a node tells the discovery function about its own connections. A report has no times, so it stays the same while
+// the cluster does. The function dates it, and learns how long a peer has been missing by comparing successive reports.
+import * as z from 'zod/mini'
+import { nodeNameSchema } from '../model/member-schema.ts'
+import type { NodeName } from '../model/node-name.ts'
+
+/** How many missing peers a report names. The counts cover the others. */
+export const MAX_MISSING = 10
+/** While its report changes or has missing peers, a node sends it this often, in ms. The Erlang client does the same. */
+export const REPORT_INTERVAL_MS = 5_000
+
+const MAX_TEXT_LENGTH = 64
+
+/** An expected peer that a node is not connected to. */
+export interface MissingPeer {
+  readonly node: NodeName
+  /** The error code of the last dial. Absent until one has failed. */
+  readonly code?: string | undefined
+  /** No deploy explains it: the peer runs and cannot be connected, or it was lost without a leave notice. */
+  readonly unexpected?: boolean | undefined
+}
+
+/** A node's report on its connections. */
+export interface HealthReport {
+  /** The version of the node's client or agent. */
+  readonly version: string
+  /** How many of its expected peers it is connected to. */
+  readonly connected: number
+  /** How many peers it should be connected to. Absent before its first plan, when it can only count connections. */
+  readonly expected?: number | undefined
+  /** Up to 10 of the others. The unexpected ones come first. */
+  readonly missing?: readonly MissingPeer[] | undefined
+  /** The connected peer whose name sorts first. It shows which side of a split the node is on. */
+  readonly firstPeer?: NodeName | undefined
+  /** The node expects only some of the members, because its mesh is partial. */
+  readonly partial?: boolean | undefined
+}
+
+/** A report as the function keeps it, in plain JSON. Times are in ms since the Unix epoch. */
+export interface StoredReport extends HealthReport {
+  readonly expected: number
+  /** `since` is the time of the first report that named the peer in this way. */
+  readonly missing: readonly (MissingPeer & { readonly since: number })[]
+  readonly at: number
+  /** Since when the node has reported these counts. */
+  readonly since: number
+}
+
+const count = z.int().check(z.minimum(0))
+
+/** The schema of a {@link MissingPeer}. */
+export const missingPeerSchema = z.object({
+  node: nodeNameSchema,
+  code: z.optional(z.string()),
+  unexpected: z.optional(z.boolean()),
+})
+
+/** The schema of a {@link HealthReport}. */
+export const reportSchema = z.object({
+  version: z.string(),
+  connected: count,
+  expected: z.optional(count),
+  missing: z.optional(z.array(missingPeerSchema)),
+  firstPeer: z.optional(nodeNameSchema),
+  partial: z.optional(z.boolean()),
+})
+
+/** Validates an untrusted report, and truncates what is too long. Returns undefined if it is malformed. */
+export function parseReport(given: unknown): HealthReport | undefined {
+  const { missing: all = [] } = (given ?? {}) as { missing?: unknown }
+  if (!Array.isArray(all)) return undefined
+  const { data } = reportSchema.safeParse({ ...(given as object), missing: all.slice(0, MAX_MISSING) })
+  if (data === undefined) return undefined
+  const { connected, expected = connected, missing = [] } = data
+  if (connected + missing.length > expected) return undefined
+  const peers = missing.map((peer) => ({ ...peer, code: peer.code && plain(peer.code) }))
+  return { ...data, version: plain(data.version), missing: peers }
+}
+
+function plain(text: string): string {
+  return text.slice(0, MAX_TEXT_LENGTH).replace(/[^ -~]/g, '?')
+}
+
+/** Returns what to keep after a report. `before` is the node's previous one, unless that is too old to count. */
+export function receiveReport(given: HealthReport, before: StoredReport | undefined, now: number): StoredReport {
+  const { connected, expected = connected, missing = [] } = given
+  // Each cron job begins with a bare count. It must not erase what the last job found missing.
+  if (given.expected === undefined && before?.connected === connected && before.expected > connected) return before
+  const peers = missing.map((peer) => {
+    const earlier = before?.missing.find(({ node }) => node === peer.node)
+    const isNew = earlier === undefined || (peer.unexpected && !earlier.unexpected)
+    return { ...peer, since: isNew ? now : earlier.since }
+  })
+  const isSteady = before?.connected === connected && before.expected === expected
+  return { ...given, expected, missing: peers, at: now, since: isSteady ? before.since : now }
+}
+
+/** Whether two reports say the same, and no peer is missing. The second one then adds nothing but its time. */
+export function isAtRest(first: HealthReport | undefined, second: HealthReport): boolean {
+  return (
+    first !== undefined &&
+    [first, second].every(({ connected, expected = connected }) => expected === connected) &&
+    (['version', 'connected', 'firstPeer', 'partial'] as const).every((field) => first[field] === second[field])
+  )
+}
