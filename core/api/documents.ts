@@ -1,6 +1,7 @@
 // The JSON documents of the discovery function's HTTP API. The server, its OpenAPI description and the clients share these schemas, so they
 // cannot drift apart.
 import * as z from 'zod/mini'
+import { HEALTH_STATUSES } from '../health/health.ts'
 import { memberSchema, remarksShape } from '../model/member-schema.ts'
 
 /** The response to `GET /v1/topologies/{t}/members`. Ages are in ms. */
@@ -58,6 +59,43 @@ export const topologiesDocumentSchema = z.object({
     z.object({
       topology: z.string(),
       sources: z.array(z.object({ source: z.string(), outcome: z.optional(outcome) })),
+    }),
+  ),
+})
+
+/** The response to `GET /v1/topologies/{t}/health`. */
+export type HealthDocument = z.infer<typeof healthDocumentSchema>
+
+/** The schema of {@link HealthDocument}. core/health/health.ts describes its fields. */
+export const healthDocumentSchema = z.object({
+  topology: z.string(),
+  status: z.enum(HEALTH_STATUSES),
+  message: z.string(),
+  reasons: z.array(
+    z.object({
+      code: z.string(),
+      message: z.string(),
+      nodes: z.array(z.string()),
+      error: z.optional(z.string()),
+      sides: z.optional(z.array(z.array(z.string()))),
+    }),
+  ),
+  mesh: z.enum(['full', 'partial']),
+  members: z.array(
+    z.object({
+      node: z.string(),
+      status: z.enum([...HEALTH_STATUSES, 'leaving']),
+      report: z.optional(
+        z.object({
+          version: z.string(),
+          connected: z.number(),
+          expected: z.number(),
+          ageMs: z.number(),
+          missing: z.optional(
+            z.array(z.object({ node: z.string(), code: z.optional(z.string()), unexpected: z.optional(z.boolean()) })),
+          ),
+        }),
+      ),
     }),
   ),
 })

@@ -7,6 +7,7 @@
 // - An expired lease stays expired until its node registers again.
 // - The list is `partial` while the store is younger than one TTL, or has seen no renewal for half a TTL.
 import { RollcallError } from '../common/error.ts'
+import { type HealthReport, isAtRest, receiveReport, type StoredReport } from '../health/report.ts'
 import { byName, type Member } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
 
@@ -22,6 +23,7 @@ export interface Claim {
   readonly status?: Member['status'] | undefined
   readonly address?: Member['address'] | undefined
   readonly meta?: Member['meta'] | undefined
+  readonly report?: HealthReport | undefined
 }
 
 /** What a store keeps about one node, as plain JSON. */
@@ -38,6 +40,8 @@ export interface Lease {
   readonly extendedMs: number
   /** The node has deregistered. Others see it as `leaving` until `expiresAt`, which deregistration extends by one TTL. */
   readonly left?: true
+  /** The last report of this incarnation. It is not part of `member`, so it changes no list and no revision. */
+  readonly report?: StoredReport | undefined
 }
 
 /** What a store keeps about its own time, as plain JSON. Leases run only while nodes can reach the registry to renew them. */
@@ -93,11 +97,20 @@ export function claim(given: Claim, current: Lease | undefined, at: RegistryInst
   const isSame =
     alive !== undefined && alive.left === undefined && JSON.stringify(alive.member) === JSON.stringify(member)
   // A skipped renewal at most doubles the time between two writes, which must stay below half a TTL: see `isIdle`.
-  if (isSame && alive.ttlMs === ttlMs && remainingMs(alive, at) > (ttlMs * 3) / 4) return { ttlMs }
+  const isRecent = isSame && alive.ttlMs === ttlMs && remainingMs(alive, at) > (ttlMs * 3) / 4
+  if (isRecent && !addsReport(given, alive, at.now)) return { ttlMs }
   const clock = advance(at)
-  const since = alive?.member.id === id ? alive.since : at.now
-  const lease = { member, since, ttlMs, expiresAt: at.now + ttlMs, extendedMs: clock.extendedMs, ...(by && { by }) }
-  return { ttlMs, write: { lease, clock } }
+  const own = alive?.member.id === id ? alive : undefined
+  const since = own === undefined ? at.now : own.since
+  const earlier = own?.report && at.now - own.report.at <= ttlMs ? own.report : undefined
+  const report = given.report === undefined ? own?.report : receiveReport(given.report, earlier, at.now)
+  const times = { since, ttlMs, expiresAt: at.now + ttlMs, extendedMs: clock.extendedMs }
+  return { ttlMs, write: { lease: { member, ...times, ...(by && { by }), ...(report && { report }) }, clock } }
+}
+
+/** Whether a claim's report is worth a write of its own. A report counts for one TTL. */
+function addsReport({ report }: Claim, { report: stored, ttlMs }: Lease, now: number): boolean {
+  return report !== undefined && (!isAtRest(stored, report) || now - (stored?.at ?? 0) > ttlMs / 4)
 }
 
 /** Returns the member that a claim describes. */

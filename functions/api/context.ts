@@ -54,3 +54,11 @@ export function nodeParam(c: RequestContext): NodeName {
   }
   throw problem('bad_node', 'Invalid node name in the path. Use a name like app@10.0.0.1.')
 }
+
+// A value may be quoted and have parameters.
+const RETURN = /(?:^|,)\s*return\s*=\s*("?)(\w+)\1\s*(?:[;,]|$)/i
+
+/** What the caller prefers in the response, `representation` or `minimal`: RFC 7240, sections 2 and 4.2. */
+export function preferredReturn(c: RequestContext): string | undefined {
+  return RETURN.exec(c.req.header('prefer') ?? '')?.[2]?.toLowerCase()
+}

@@ -3,6 +3,7 @@ import * as z from 'zod/mini'
 import { nodeNameSchema } from '../../core/model/member-schema.ts'
 import { NODE_NAME } from '../../core/model/node-name.ts'
 import {
+  healthDocumentSchema,
   listedMemberSchema,
   membersDocumentSchema,
   planDocumentSchema,
@@ -10,6 +11,7 @@ import {
   registeredDocumentSchema,
   topologiesDocumentSchema,
 } from '../../core/api/documents.ts'
+import { reportSchema } from '../../core/health/report.ts'
 import { stateSchema } from '../../core/plan/state-schema.ts'
 import { planRequestSchema } from './plan-request.ts'
 import { PROBLEMS, type ProblemCode } from '../http/problem.ts'
@@ -129,6 +131,18 @@ export function openapiDocument(): object {
           },
         },
       },
+      '/v1/topologies/{topology}/health': {
+        get: {
+          operationId: 'getHealth',
+          summary:
+            'Says whether the members are connected to each other, from their reports. The HTTP status is 200 for connected, degraded and unknown.',
+          parameters: [TOPOLOGY],
+          responses: {
+            200: json('The health.', 'Health'),
+            ...problems(...DENIALS, 'topology_forbidden', 'unknown_topology'),
+          },
+        },
+      },
       '/v1/topologies/{topology}/plan': {
         post: {
           operationId: 'makePlan',
@@ -140,6 +154,7 @@ export function openapiDocument(): object {
               'Content-Encoding',
               'gzip, if the body is compressed. Send it as application/octet-stream, or a Lambda function URL corrupts it. The size limit applies after decompression.',
             ),
+            header('Prefer', 'With return=minimal the function only keeps the report, and makes no plan.'),
           ],
           requestBody: { required: true, content: { 'application/json': { schema: ref('PlanRequest') } } },
           responses: {
@@ -147,6 +162,7 @@ export function openapiDocument(): object {
               ...json('The plan. Send its state with the next request.', 'Plan', PLAN_LINES),
               headers: { ...AGES, 'Rollcall-Revision': REVISION },
             },
+            204: { description: 'The request had Prefer: return=minimal.' },
             ...problems(
               'bad_body',
               'bad_state',
@@ -164,7 +180,7 @@ export function openapiDocument(): object {
         get: {
           operationId: 'statusPage',
           summary:
-            'The status page: the topologies that the token can read, with their sources and members. Prompts for a token.',
+            'The status page: the topologies that the token can read, with their health, sources and members. Prompts for a token.',
           responses: { 200: { description: 'The page.', content: PAGE }, ...onPage(problems(...DENIALS)) },
         },
       },
@@ -210,11 +226,13 @@ export function openapiDocument(): object {
         Topologies: schema(topologiesDocumentSchema),
         Member: schema(listedMemberSchema),
         Members: schema(membersDocumentSchema),
-        PlanRequest: withState(schema(planRequestSchema)),
+        Health: schema(healthDocumentSchema),
+        Report: schema(reportSchema),
+        PlanRequest: withReport(withState(schema(planRequestSchema))),
         Plan: schema(planDocumentSchema),
         // No pattern for node names: a stored state may have names that only an earlier version accepted.
         State: schema(stateSchema, {}),
-        Registration: schema(registrationSchema),
+        Registration: withReport(schema(registrationSchema)),
         Registered: schema(registeredDocumentSchema),
         Problem: schema(problemSchema),
       },
@@ -364,6 +382,12 @@ function problems(...codes: ProblemCode[]): Record<string, object> {
 /** Describes `farewells` and `state` in full. The request schema leaves `state` to a later check. */
 function withState({ properties, ...request }: { properties?: object }): object {
   return { ...request, properties: { ...properties, farewells: LEAVE_NOTICES, state: STATE } }
+}
+
+function withReport({ properties, ...request }: { properties?: object }): object {
+  const description =
+    "The node's connections, for the topology's health. A malformed report is ignored, and a long one is truncated."
+  return { ...request, properties: { ...properties, report: { ...ref('Report'), description } } }
 }
 
 function schema(type: z.ZodMiniType, names: object = NAMED): object {

@@ -4,7 +4,7 @@ import { isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { type State } from '../../core/plan/state.ts'
 import { parseStateWith, stateSchema } from '../../core/plan/state-schema.ts'
 import { isHttpcClient } from '../http/httpc-client.ts'
-import { type BodyShortcuts, readJsonBody } from '../http/json-body.ts'
+import { type BodyShortcuts, MAX_BODY_BYTES, readJsonBody } from '../http/json-body.ts'
 import { problem } from '../http/problem.ts'
 
 /** The validated body of a plan request. */
@@ -15,6 +15,8 @@ export interface PlanRequest {
   /** The age of each leave notice in ms, by node. */
   readonly farewells: Readonly<Record<NodeName, number>> | undefined
   readonly state: State | undefined
+  /** The node's report, not yet validated. */
+  readonly report: unknown
 }
 
 // Five times the default `maxMembers`, because the list also has the connections of other topologies.
@@ -35,12 +37,13 @@ export const planRequestSchema = z.object({
   farewells: z.optional(z.record(z.string(), z.number())),
   /** The unchanged state from an earlier response, whatever JSON value that is. `null` means none. */
   state: z.optional(z.unknown()),
+  /** It is validated separately, so that a bad one does not cost the node its plan. */
+  report: z.optional(z.unknown()),
 })
 
-// The connections and the state of 10,000 members with long names take 2.3 MB.
 const BODY = {
-  shape: '{ self, connected, ended?, farewells?, state? }',
-  maxBytes: 4 * 1024 * 1024,
+  shape: '{ self, connected, ended?, farewells?, state?, report? }',
+  maxBytes: MAX_BODY_BYTES,
   schema: planRequestSchema,
 }
 
@@ -59,10 +62,11 @@ export async function readPlanRequest(
     ended = [],
     farewells,
     state,
+    report,
   } = await readJsonBody(request, { waitInQueue, shortcuts, corruptGzipCode, ...BODY })
   const known = parseStateWith(shortcuts?.compile(stateSchema) ?? stateSchema, state)
   if (known === undefined && state !== undefined && state !== null) {
     throw problem('bad_state', 'The state is not from an earlier plan. Send the next request without it.')
   }
-  return { self, connected: connected.filter(isNodeName), ended, farewells, state: known }
+  return { self, connected: connected.filter(isNodeName), ended, farewells, state: known, report }
 }

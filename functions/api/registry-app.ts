@@ -2,6 +2,7 @@
 // `createReadOnlyApp` replaces it with a stub.
 import type { Hono } from 'hono'
 import type { TopologyConfig } from '../../core/config/config.ts'
+import type { KeptReport } from '../../core/health/health.ts'
 import { parseDuration } from '../../core/schema/duration.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import {
@@ -30,6 +31,8 @@ export interface RegistryApp {
   waitForChange(c: RequestContext, cache: TopologyCache): object | undefined | Promise<undefined>
   /** The times of each registered node, if the topology has a registry. */
   leasesOf(cache: TopologyCache): Registry['leases'] | undefined
+  /** The report in a node's lease. */
+  readonly reportOf: (cache: TopologyCache, node: string) => KeptReport | undefined
   /** The number of open long polls. */
   waitingFor(cache: TopologyCache): number
   /** Forwards the request to the topology's owner. Returns undefined if this app serves the topology itself. */
@@ -104,6 +107,7 @@ export function createRegistryApp(
     },
 
     leasesOf: ({ topology }) => registries.get(topology)?.leases,
+    reportOf: ({ topology }, node) => registries.get(topology)?.reportOf(node),
     waitingFor: (cache) => waiters.get(cache)?.count() ?? 0,
 
     forward(c, topology) {

@@ -1,11 +1,13 @@
 // `PUT` and `DELETE` on a member: a node registers, renews its lease and deregisters. A change goes to the store first and then straight into
 // the cache, so the response and all open long polls see it without another query.
 import * as z from 'zod/mini'
+import type { AuthEntry } from '../../core/config/function-config.ts'
 import { memberSchema } from '../../core/model/member-schema.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { type Authorized, type RequestContext, type CurrentMembers, nodeParam } from './context.ts'
+import { type Authorized, type RequestContext, type CurrentMembers, nodeParam, preferredReturn } from './context.ts'
 import { authorize } from '../http/auth.ts'
-import { readJsonBody } from '../http/json-body.ts'
+import { readReport } from '../health/reports.ts'
+import { MAX_BODY_BYTES, readJsonBody } from '../http/json-body.ts'
 import { DEADLINE_MS, waitAtMost } from '../cache/deadline.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import { problem, type Reply } from '../http/problem.ts'
@@ -17,6 +19,8 @@ export interface RegistryParts {
   /** The registries by topology. */
   registries: ReadonlyMap<string, Registry>
   context: Pick<RegistryContext['context'], 'now' | 'log'>
+  /** Waits for a token's turn to parse a large body. */
+  enqueue: (caller: AuthEntry) => Promise<void>
   /** Returns the current members. It queries the sources first if that is due, within the rest of the deadline. */
   current: (c: RequestContext, cache: TopologyCache, spentMs: number) => Promise<CurrentMembers>
 }
@@ -36,21 +40,22 @@ export const registrationSchema = z.object({
   status: z.optional(memberSchema.shape.status),
   address: memberSchema.shape.address,
   meta: memberSchema.shape.meta,
+  /** It is validated separately, so that a bad one does not cost the node its lease. */
+  report: z.optional(z.unknown()),
 })
 
-// Enough for an id, an address and some labels. A client can still read a list of 10,000 members of this size.
 const BODY = {
-  shape: '{ id, ttlMs?, status?, address?, meta? }',
-  maxBytes: 4_096,
+  shape: '{ id, ttlMs?, status?, address?, meta?, report? }',
+  maxBytes: MAX_BODY_BYTES,
+  // Enough for an id, an address and some labels. A client can still read a list of 10,000 members of this size.
+  without: { key: 'report', maxBytes: 4_096 },
   schema: registrationSchema,
 }
 
-// A value may be quoted and have parameters.
-const REPRESENTATION = /^\s*return\s*=\s*("?)representation\1\s*(;|$)/i
 const UNCACHED = { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' }
 
 /** Creates the routes that nodes use to register, to renew their lease and to leave. */
-export function createRegistryRoutes({ registries, context: { now, log }, current }: RegistryParts) {
+export function createRegistryRoutes({ registries, context: { now, log }, current, enqueue }: RegistryParts) {
   /** Returns the lease's TTL. A write that outlasts the deadline continues, and still reaches the cache or the log. */
   async function awaitWrite(cache: TopologyCache, source: string, write: Promise<RegisteredNode>): Promise<number> {
     const cached = write.then(({ ttlMs, update }) => {
@@ -83,7 +88,7 @@ export function createRegistryRoutes({ registries, context: { now, log }, curren
     }
     const { snapshot, time, headers } = await current(c, cache, Math.max(0, now() - startedAt))
     // A server may ignore a preference (RFC 7240, section 2), and this one must not replace the `read` scope.
-    if (!wantsRepresentation(c.req.header('prefer')) || !caller.verbs.includes('read')) {
+    if (preferredReturn(c) !== 'representation' || !caller.verbs.includes('read')) {
       return { status: 200, headers: UNCACHED, body: JSON.stringify({ ttlMs, revision: snapshot.revision }) }
     }
     // The ETag belongs to the member list, which has another URL: RFC 9110, section 8.7. Clients of the first release use it for long polling.
@@ -99,9 +104,11 @@ export function createRegistryRoutes({ registries, context: { now, log }, curren
   return {
     register: (c: RequestContext, authorized: Authorized) =>
       change(c, authorized, async (node) => {
-        const given = await readJsonBody(c.req.raw, { shortcuts: c.env?.shortcuts, ...BODY })
-        const { name, maxNodes } = authorized.caller
-        return (registry) => registry.claim({ ...given, node, by: name }, maxNodes)
+        const { caller, cache } = authorized
+        const waitInQueue = () => enqueue(caller)
+        const given = await readJsonBody(c.req.raw, { shortcuts: c.env?.shortcuts, waitInQueue, ...BODY })
+        const report = readReport(given.report, { topology: cache.topology, node }, log)
+        return (registry) => registry.claim({ ...given, node, report, by: caller.name }, caller.maxNodes)
       }),
 
     leave: (c: RequestContext, authorized: Authorized) =>
@@ -112,9 +119,4 @@ export function createRegistryRoutes({ registries, context: { now, log }, curren
         return (registry) => registry.release({ node, id: id.data })
       }),
   }
-}
-
-/** Whether the caller prefers the members document in the response: RFC 7240, sections 2 and 4.2. */
-function wantsRepresentation(prefer = ''): boolean {
-  return prefer.split(',').some((preference) => REPRESENTATION.test(preference))
 }

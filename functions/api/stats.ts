@@ -1,3 +1,4 @@
+import type { Health } from '../../core/health/health.ts'
 import type { Observation } from '../../core/model/member.ts'
 import type { RegistryApp } from './registry-app.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
@@ -17,6 +18,7 @@ export interface TopologyStats {
   readonly members: number
   readonly leases: number
   readonly waiting: number
+  readonly health?: Health['status']
   /** `outcome` is undefined until the first query ends, and `ageMs` until the first one succeeds. */
   readonly sources: readonly {
     source: string

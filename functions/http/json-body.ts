@@ -19,6 +19,8 @@ export interface JsonBodyOptions<Parsed> {
   shape: string
   /** The largest body that is read. */
   maxBytes: number
+  /** A lower limit for the body without one of its keys. @default none */
+  without?: { readonly key: string; readonly maxBytes: number }
   schema: z.ZodMiniType<Parsed>
   /** Awaited before a large body is parsed: see `createFairQueue`. @default no wait */
   waitInQueue?: (() => Promise<void>) | undefined
@@ -27,6 +29,9 @@ export interface JsonBodyOptions<Parsed> {
   /** The error code for a body that cannot be decompressed. @default 'bad_body' */
   corruptGzipCode?: ProblemCode
 }
+
+/** The size limit of any request body. The connections and the state of 10,000 members with long names take 2.3 MB. */
+export const MAX_BODY_BYTES = 4 * 1024 * 1024
 
 // JSON, and the default types of common clients: text/plain from fetch, form encoding from `curl -d`, octet-stream or none from others.
 const ACCEPTED = /^(text\/plain|application\/(x-www-form-urlencoded|octet-stream|([\w.-]+\+)?json))?\s*(;|$)/i
@@ -41,7 +46,7 @@ const UTF8 = new TextDecoder()
  * `body_too_large` or `bad_body`, and what `waitInQueue` throws.
  */
 export async function readJsonBody<Parsed>(request: Request, options: JsonBodyOptions<Parsed>): Promise<Parsed> {
-  const { shape, maxBytes, schema, waitInQueue, shortcuts, corruptGzipCode = 'bad_body' } = options
+  const { shape, maxBytes, without, schema, waitInQueue, shortcuts, corruptGzipCode = 'bad_body' } = options
   const refuse = (reason: string): never => {
     throw problem('bad_body', `Invalid request body: ${reason}. Send ${shape}.`)
   }
@@ -54,14 +59,31 @@ export async function readJsonBody<Parsed>(request: Request, options: JsonBodyOp
     if (isGzip) throw problem(corruptGzipCode, CORRUPT_GZIP)
     return refuse('the connection closed before its end')
   })
-  if (bytes === undefined) throw problem('body_too_large', `The request body is larger than ${maxBytes} bytes.`)
+  if (bytes === undefined) throw tooLarge(without?.maxBytes ?? maxBytes)
   if (bytes.byteLength > LARGE_BYTES) await waitInQueue?.()
   const json = parseJson(UTF8.decode(bytes))
+  if (without !== undefined && bytes.byteLength > without.maxBytes && !fitsWithout(json, without)) {
+    throw tooLarge(without.maxBytes)
+  }
   if (json === undefined) refuse('not JSON')
   const { data, error } = z.safeParse(shortcuts?.compile(schema) ?? schema, json, { error: expectation })
   if (error === undefined) return data
   const [issue] = error.issues
   return refuse(sentenceAt(issue?.path ?? [], issue?.message ?? ''))
+}
+
+function fitsWithout(json: unknown, { key, maxBytes }: { key: string; maxBytes: number }): boolean {
+  if (typeof json !== 'object' || json === null || !(key in json)) return false
+  try {
+    return new TextEncoder().encode(JSON.stringify({ ...json, [key]: undefined })).length <= maxBytes
+  } catch {
+    // Only a value that is nested too deeply to fit overflows the stack.
+    return false
+  }
+}
+
+function tooLarge(maxBytes: number): Error {
+  return problem('body_too_large', `The request body is larger than ${maxBytes} bytes.`)
 }
 
 /** Returns undefined if the body has more than `maxBytes`, and does not read the rest. */

@@ -12,12 +12,14 @@ import {
   type RegistryClock,
   release,
 } from '../../core/api/lease.ts'
+import type { KeptReport } from '../../core/health/health.ts'
 import type { Member } from '../../core/model/member.ts'
 import type { TopologyConfig } from '../../core/config/function-config.ts'
 import { type RegistryOptions, registryOptionsSchema } from '../../core/sources/registry.ts'
 import type { MemberInput } from '../cache/cached-source.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { problem } from '../http/problem.ts'
+import { createLeaseReports } from './lease-reports.ts'
 import { type TokenUse, createQuota } from './quota.ts'
 import type { Decide, LeaseStore, StoreOptions, Stores } from '../stores/store.ts'
 import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
@@ -29,6 +31,8 @@ export interface Registry {
   readonly source: Source<unknown>
   /** The times of each registered node, as this instance has last read or written them. */
   readonly leases: ReadonlyMap<string, Pick<Member, 'since' | 'ends'>>
+  /** The report in a node's lease, as this instance has last read or written it. */
+  readonly reportOf: (node: string) => KeptReport | undefined
   /**
    * Registers a node or renews its lease, for a token that may have `maxNodes` nodes here. Throws `left`, `registry_full` or
    * `store_unavailable`.
@@ -78,6 +82,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   let counting: Promise<void> | undefined
   let opening: Promise<LeaseStore> | undefined
   const times = new Map<string, Pick<Member, 'since' | 'ends'>>()
+  const reports = createLeaseReports(config.intervalMs)
 
   function recordTimes(lease: Lease, clock: RegistryClock, time: number): void {
     const { member, since } = lease
@@ -98,6 +103,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   async function list(signal: AbortSignal) {
     const startedAt = now()
     const refill = quota.recount()
+    const refillReports = reports.reread()
     const { clock, leases } = await (await opened()).read(signal)
     // Judge the leases as of the read. After a slow or frozen one, those that were renewed since would look expired.
     const time = Math.min(now(), Math.max(startedAt, clock.lastWriteAt))
@@ -106,6 +112,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     // The store may have made its list before it had the newest leases, so remove only the expired ones.
     for (const [node, { ends = 0 }] of times) if (ends <= time) times.delete(node)
     for (const lease of leases) recordTimes(lease, clock, time)
+    refillReports(leases)
     const members = refill(listed.members, new Map(leases.map(({ member, by }) => [member.node, by])))
     if (members.length === listed.members.length) return listed
     return {
@@ -151,9 +158,10 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
       before = current !== undefined && remainingMs(current, { clock, now: now(), ttlMs }) > 0 ? current : undefined
       return decide(current, clock)
     })
-    if (write !== undefined) recordTimes(write.lease, write.clock, now())
-    if (write === undefined || JSON.stringify(before?.member) === JSON.stringify(write.lease.member))
-      return { ttlMs: grantedMs }
+    if (write === undefined) return { ttlMs: grantedMs }
+    recordTimes(write.lease, write.clock, now())
+    reports.written(write.lease)
+    if (JSON.stringify(before?.member) === JSON.stringify(write.lease.member)) return { ttlMs: grantedMs }
     return {
       ttlMs: grantedMs,
       update: { member: write.lease.member, ...outcomeAt({ clock: write.clock, now: now(), ttlMs }) },
@@ -163,6 +171,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   return {
     id: entry.id,
     leases: times,
+    reportOf: reports.reportOf,
     source: {
       options: registryOptionsSchema,
       async look(_options, { source, signal }) {

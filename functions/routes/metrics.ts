@@ -1,4 +1,5 @@
 import { setTimeout } from 'node:timers/promises'
+import { HEALTH_STATUSES } from '../../core/health/health.ts'
 import { type Metric, METRICS_TYPE, renderMetrics, type Sample } from '../../runtime/exposition.ts'
 import { VERSION } from '../../runtime/version.ts'
 import type { Route } from '../api/app.ts'
@@ -32,6 +33,9 @@ export function functionMetrics({ requests, topologies }: FunctionStats): Metric
       (outcome): Sample => [{ topology, source, outcome }, outcome === last ? 1 : 0],
     ),
   )
+  const healths = topologies.flatMap(({ topology, health }) =>
+    HEALTH_STATUSES.map((status): Sample => [{ topology, status }, status === health ? 1 : 0]),
+  )
   const ages = sources.map(({ topology, source, ageMs = 0 }): Sample => [{ topology, source }, ageMs / 1_000])
   return [
     metric('build_info', 'The version of the function.', [[{ version: VERSION }, 1]]),
@@ -39,6 +43,7 @@ export function functionMetrics({ requests, topologies }: FunctionStats): Metric
     metric('source_outcome', '1 for the outcome of the last query of a source.', outcomes),
     metric('source_age_seconds', 'The age of the last response from a source, or 0 if there is none.', ages),
     metric('members', 'The number of listed members.', counts('members')),
+    metric('health', '1 for the status of the cluster: connected, degraded or unknown.', healths),
     metric('leases', 'The number of registered nodes.', counts('leases')),
     metric('waiting_callers', 'The number of open long polls.', counts('waiting')),
   ]

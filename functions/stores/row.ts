@@ -5,6 +5,7 @@ import { describeError, RollcallError } from '../../core/common/error.ts'
 import { excerpt } from '../../core/common/excerpt.ts'
 import { parseJson } from '../../core/common/json.ts'
 import type { Lease, RegistryClock } from '../../core/api/lease.ts'
+import { missingPeerSchema, reportSchema } from '../../core/health/report.ts'
 import { memberSchema } from '../../core/model/member-schema.ts'
 import type { StoreOptions } from './store.ts'
 
@@ -17,6 +18,12 @@ const clockSchema = z.object({
   extendedMs: z.number(),
   endedBy: z.optional(z.number()),
 })
+const storedReportSchema = z.extend(reportSchema, {
+  expected: z.number(),
+  missing: z.array(z.extend(missingPeerSchema, { since: z.number() })),
+  at: z.number(),
+  since: z.number(),
+})
 const leaseSchema = z.object({
   member: z.extend(memberSchema, { id: z.string() }),
   since: z.optional(z.number()),
@@ -25,6 +32,8 @@ const leaseSchema = z.object({
   extendedMs: z.number(),
   left: z.optional(z.literal(true)),
   by: z.optional(z.string()),
+  // A report that this version cannot read must not cost the node its lease.
+  report: z.catch(z.optional(storedReportSchema), undefined),
 })
 
 /** Reads the values that several instances store as JSON. */

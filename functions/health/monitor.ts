@@ -1,0 +1,76 @@
+// The health of each topology, as this instance knows it. The route, the page, the metrics and the log all read it
+// here. It queries no source and no store, and nothing else in the function depends on a report.
+import { type Health, healthOf, type KeptReport } from '../../core/health/health.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { Log } from '../../runtime/log.ts'
+import type { CachedSource } from '../cache/cached-source.ts'
+import type { TopologyCache } from '../cache/topology-cache.ts'
+import { createPlanReports, type PlanReports, readReport } from './reports.ts'
+
+/** What an app does with the health of its topologies. */
+export interface HealthMonitor {
+  of(cache: TopologyCache): Health
+  /** Keeps the `report` of a plan request, if it has a valid one. */
+  keep(cache: TopologyCache, node: NodeName, report: unknown): void
+  /** Logs a warning once a minute while the cluster is degraded, for a host whose metrics cannot be scraped. */
+  warnIfDegraded(cache: TopologyCache): void
+}
+
+interface MonitorOptions {
+  readonly leaseReportOf: (cache: TopologyCache, node: NodeName) => KeptReport | undefined
+  readonly now: () => number
+  readonly log: Log
+}
+
+const CHECK_INTERVAL_MS = 10_000
+const WARNING_INTERVAL_MS = 60_000
+
+/** Creates the monitor of one app. */
+export function createHealthMonitor({ leaseReportOf, now, log }: MonitorOptions): HealthMonitor {
+  const planReports = new Map<TopologyCache, PlanReports>()
+  const pauses = new Map<TopologyCache, { at: number; ms: number }>()
+
+  /** A query starts only for a request that needs the members, and a frozen one may not have ended since. */
+  function isOutdated(source: CachedSource, { config }: TopologyCache): boolean {
+    const last = source.last()
+    return last !== undefined && last.outcome !== 'failed' && now() - last.at > config.intervalMs + source.limitMs
+  }
+
+  function of(cache: TopologyCache): Health {
+    const snapshot = cache.snapshot()
+    const outcomes = cache.sources.map((source) => (isOutdated(source, cache) ? 'partial' : source.last()?.outcome))
+    const [outcome = 'complete', ...others] = new Set(outcomes.map((each) => each ?? 'failed'))
+    const kept = planReports.get(cache)
+    return healthOf({
+      members: snapshot?.members ?? [],
+      outcome: others.length === 0 ? outcome : 'partial',
+      reportOf: (node) => leaseReportOf(cache, node) ?? kept?.reportOf(node),
+      isPartial: (cache.config.mesh ?? 'full') !== 'full',
+      now: now(),
+    })
+  }
+
+  return {
+    of,
+
+    keep(cache, node, given) {
+      const report = readReport(given, { topology: cache.topology, node }, log)
+      if (report === undefined) return
+      const reports = planReports.get(cache) ?? createPlanReports()
+      planReports.set(cache, reports)
+      reports.keep(node, report, { members: cache.snapshot()?.members ?? [], now: now() })
+    },
+
+    warnIfDegraded(cache) {
+      const pause = pauses.get(cache)
+      const at = now()
+      if (pause !== undefined && Math.abs(at - pause.at) < pause.ms) return
+      if (cache.sources.some((source) => source.last() === undefined || isOutdated(source, cache))) return
+      const { status, message } = of(cache)
+      const isDegraded = status === 'degraded'
+      pauses.set(cache, { at, ms: isDegraded ? WARNING_INTERVAL_MS : CHECK_INTERVAL_MS })
+      // The alarm in infra/aws/stack.ts matches the end of this line, so `type` comes last.
+      if (isDegraded) log.warn({ topology: cache.topology, type: 'cluster_degraded' }, `cluster degraded: ${message}`)
+    },
+  }
+}

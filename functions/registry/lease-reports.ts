@@ -1,0 +1,39 @@
+// The reports in the leases of a registry, so that the health needs no read of its own from the store.
+import type { Lease } from '../../core/api/lease.ts'
+import type { KeptReport } from '../../core/health/health.ts'
+
+/** The leases that this instance has last read or written. */
+export interface LeaseReports {
+  readonly reportOf: (node: string) => KeptReport | undefined
+  written(lease: Lease): void
+  /** Starts a read of the store. Call the result with the leases that it has returned. */
+  reread(): (leases: readonly Lease[]) => void
+}
+
+/** Creates the reports of a registry that is read once per `intervalMs`. */
+export function createLeaseReports(intervalMs: number): LeaseReports {
+  // `read` is the number of reads that had started when the lease was written or read.
+  const known = new Map<string, { lease: Lease; read: number }>()
+  let reads = 0
+
+  return {
+    reportOf(node) {
+      const { report, ttlMs = 0 } = known.get(node)?.lease ?? {}
+      // A renewal at another instance shows only after the next read.
+      return report && { report, until: report.at + ttlMs + intervalMs }
+    },
+
+    written: (lease) => void known.set(lease.member.node, { lease, read: reads }),
+
+    reread() {
+      const begun = ++reads
+      return (leases) => {
+        // The store may have made its list before it had the leases that were written since.
+        for (const [node, { read }] of known) if (read < begun) known.delete(node)
+        for (const lease of leases) {
+          if (!known.has(lease.member.node)) known.set(lease.member.node, { lease, read: begun })
+        }
+      }
+    },
+  }
+}
