@@ -57,7 +57,7 @@ const BACKOFF = { baseMs: 500, maxMs: 5_000 }
 const MAX_RETRY_AFTER_MS = 10_000
 // 10,000 members with addresses and meta are below 4 MB, and a plan carries the state of as many.
 const MAX_BYTES = 8 * 1024 * 1024
-// Transient failures. All four calls are idempotent, so they can be retried.
+// Transient failures. All calls are idempotent, so they can be retried.
 const TRANSIENT = new Set(['unreachable', 'timeout'])
 const TRANSIENT_STATUS = new Set([429, 500, 502, 503, 504])
 // The code `internal` means a bug in this process. An internal error of the function must not look like one.
@@ -140,7 +140,10 @@ export function createCaller(options: CallerOptions): Caller {
         isAuthorizationReplaced = true
         return await attempt(given, signal)
       }
-      const isSuccess = response.status === 200 || (response.status === 304 && headers?.['If-None-Match'] !== undefined)
+      const isSuccess =
+        response.status === 200 ||
+        (response.status === 204 && headers?.['Prefer'] === 'return=minimal') ||
+        (response.status === 304 && headers?.['If-None-Match'] !== undefined)
       return isSuccess ? { response } : { error: refused(response), isTransient: TRANSIENT_STATUS.has(response.status) }
     } catch (error) {
       signal.throwIfAborted()

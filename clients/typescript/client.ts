@@ -1,11 +1,15 @@
 // The client of the discovery function's HTTP API, for any runtime with `fetch`. It remembers the last member list and revalidates it with its ETag,
 // supports long polling, and retries transient failures with backoff. The agent's `function` source is built on it.
 import * as z from 'zod/mini'
+import type { Added } from '../../core/common/added.ts'
 import { excerpt, firstLine } from '../../core/common/excerpt.ts'
+import { type HealthReport, MAX_MISSING } from '../../core/health/report.ts'
 import { type Member, mergeMembers } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { newestIncarnations } from '../../core/sources/newest-incarnation.ts'
 import {
+  type HealthDocument,
+  healthDocumentSchema,
   listedMemberSchema,
   type MembersDocument,
   membersDocumentSchema,
@@ -15,7 +19,7 @@ import {
 import type { HttpResponse } from '../../runtime/http/request.ts'
 import { type CallerOptions, createCaller, notADocument, parsed, type RequestOptions, topologyUrl } from './caller.ts'
 
-export type { RequestOptions }
+export type { HealthDocument, HealthReport, RequestOptions }
 
 /** Which function to call, for which topology, and how. */
 export interface ClientOptions extends CallerOptions {
@@ -73,6 +77,8 @@ export interface Registration {
   /** Where others dial the node, if its name is not enough. */
   readonly address?: Member['address'] | undefined
   readonly meta?: Readonly<Record<string, string>> | undefined
+  /** The node's connections, for the topology's health. */
+  readonly report?: HealthReport | undefined
 }
 
 /** The response to a registration. */
@@ -95,6 +101,8 @@ export interface PlanCall {
   readonly ended?: readonly { node: NodeName; ok: boolean; code?: string | undefined }[] | undefined
   /** The state of the last plan. Without it, the plan disconnects no node. */
   readonly state?: PlanDocument['state'] | undefined
+  /** The connections of a node that does not register, for the topology's health. */
+  readonly report?: HealthReport | undefined
 }
 
 /** Calls a deployed function, for one topology. */
@@ -107,6 +115,11 @@ export interface Client {
   register(registration: Registration, options?: RegisterOptions): Promise<Registered>
   /** Deregisters a node. Others then see it as `leaving`. Rejects with `replaced` if another start of the node holds the lease. */
   leave(registration: Pick<Registration, 'node' | 'id'>, options?: RequestOptions): Promise<Registered>
+  /**
+   * Returns a {@link HealthDocument}: whether the members are connected to each other. A function before 0.4.0 has no
+   * such route, so the call rejects with `not_found`.
+   */
+  health?: Added<(options?: RequestOptions) => Promise<HealthDocument>>
 }
 
 /** The last listing, and its ETag. */
@@ -116,6 +129,8 @@ interface CachedListing {
 }
 
 const MAX_WAIT_MS = 30_000
+// Before 0.4.0, this limit covers the report too.
+const MAX_REGISTRATION_BYTES = 4_096
 
 /**
  * Creates a client for one topology of a deployed function. Its calls reject with the function's error code, or with `http_<status>`,
@@ -177,7 +192,7 @@ export function createClient(options: ClientOptions): Client {
     async register({ node, ...registration }, { members: wanted = false, ...rest } = {}) {
       const path = `${membersPath}/${encodeURIComponent(node)}`
       const headers = wanted ? { Prefer: 'return=representation' } : {}
-      const response = await call({ method: 'PUT', path, headers, body: JSON.stringify(registration) }, rest)
+      const response = await call({ method: 'PUT', path, headers, body: registrationBody(registration) }, rest)
       const { ttlMs, revision } = parsed(response, registeredDocumentSchema)
       // An older function ignores the preference.
       const hasMembers = wanted && response.headers.get('preference-applied') === 'return=representation'
@@ -189,7 +204,20 @@ export function createClient(options: ClientOptions): Client {
       const query = `?id=${encodeURIComponent(id)}`
       return parsed(await call({ method: 'DELETE', path, query }, rest), registeredDocumentSchema)
     },
+
+    async health(rest: RequestOptions = {}) {
+      return parsed(await call({ path: `${base}/health` }, rest), healthDocumentSchema)
+    },
   }
+}
+
+/** Shortens the report until the body fits. Otherwise an older function would refuse the whole registration. */
+function registrationBody({ report, ...rest }: Omit<Registration, 'node'>): string {
+  for (let count = Math.min(report?.missing?.length ?? 0, MAX_MISSING); report !== undefined && count >= 0; count--) {
+    const body = JSON.stringify({ ...rest, report: { ...report, missing: report.missing?.slice(0, count) } })
+    if (new TextEncoder().encode(body).length <= MAX_REGISTRATION_BYTES) return body
+  }
+  return JSON.stringify(rest)
 }
 
 /** Returns the known listing with its new age, after a response without a body. */
