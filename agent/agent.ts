@@ -243,7 +243,7 @@ export function assembleLoop(config: Config, seams: HostSeams): AgentLoop {
   }
 
   async function openAndRunLoop(): Promise<AgentResources> {
-    resources = await openResources(config, seams, { role, state, clock, signal, events })
+    resources = await openResources(config, seams, { role, state, snapshot, clock, signal, events })
     survey = createSurvey({ ...resources, topologies: fullMeshes(config.topologies), clock, signal, snapshot })
     runner.start(resources)
     tasks.push(watchConnections(resources, running))

@@ -6,6 +6,7 @@
 import type { SourceConfig } from '../../core/config/config.ts'
 import type { SourceKind } from '../../core/config/source-kinds.ts'
 import { RollcallError } from '../../core/common/error.ts'
+import type { HealthReport } from '../../core/health/report.ts'
 import type { Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { ownEntry } from '../../core/plan/state.ts'
@@ -19,6 +20,7 @@ import { type Clock, systemClock } from '../../runtime/clock.ts'
 import { createPluginLog } from '../../runtime/emit-event.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { createLookup, type LookupFunction, poll, requireObservation } from '../../sources/shared/poll.ts'
+import type { FunctionSource } from './function/source.ts'
 
 /** The sources that an agent can query, by kind. Each call loads the code and gives a new source with its own state. */
 export const allSources: Readonly<Record<SourceKind, () => Promise<Source<unknown>>>> = {
@@ -51,6 +53,8 @@ export interface OpenSource {
   readonly mayAnnounce: boolean
   /** Tells others that this node leaves the cluster; absent if the source cannot do so. */
   readonly leave?: (signal: AbortSignal) => Promise<void>
+  /** Sends this node's report to a discovery function, if that is due. It logs a failure. */
+  readonly sendReport?: (signal: AbortSignal) => Promise<void>
   /** Reloads the source after the node has left and restarted, so that the source announces it under a new id. */
   readonly restart: () => Promise<void>
 }
@@ -68,6 +72,8 @@ export interface OpenSourceOptions {
   address?: SourceContext['address']
   /** Asks this node for its incarnation, from which a registration without a watch derives its id. */
   incarnation?: () => Promise<number | undefined>
+  /** Returns this node's report on the topology, for a discovery function. */
+  report?: () => HealthReport | undefined
   log: Log
   /** @default systemClock */
   clock?: Clock
@@ -89,7 +95,12 @@ const LOOKUP_TIMEOUT_MS = 30_000
 /** Loads a source and makes its context. Throws `config` if an agent cannot query this kind of source. */
 export async function openSource(config: SourceConfig, options: OpenSourceOptions): Promise<OpenSource> {
   const { topology, intervalMs, self, address, log, clock = systemClock, load = loadSource, listenMs } = options
-  const loadRedacted = async () => withRedaction(await load(config), config.options)
+  let sendReport: FunctionSource['sendReport'] | undefined
+  async function loadRedacted(): Promise<Source<unknown>> {
+    const loaded: Source<unknown> & Partial<Pick<FunctionSource, 'sendReport'>> = await load(config)
+    if (config.kind === 'function') sendReport = loaded.sendReport
+    return withRedaction(loaded, config.options)
+  }
   let source = await loadRedacted()
   let replaced = new AbortController()
   let ttlMs = Infinity
@@ -98,7 +109,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     source: config.id,
     ...(self !== undefined && { self }),
     ...(address !== undefined && { address }),
-    ...(config.kind === 'function' && { incarnation: options.incarnation }),
+    ...(config.kind === 'function' && { incarnation: options.incarnation, report: options.report }),
     // Only single queries (`rollcall look`, `rollcall plan`) set `listenMs`, and they must not announce this node.
     ...(listenMs !== undefined && { listenOnly: true, silent: true }),
     now,
@@ -152,6 +163,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     silenceMs:
       intervalMs === 0 ? Infinity : 3 * Math.max(intervalMs, source.periodMs ?? 0) + LOOKUP_TIMEOUT_MS + timeoutMs,
     ...(source.leave && { leave: async (signal) => await source.leave?.(given, { ...context, signal }) }),
+    sendReport: async (signal) => await sendReport?.(signal),
     async restart() {
       source = await loadRedacted()
       currentLookup = createCurrentLookup()

@@ -95,6 +95,8 @@ export async function discover(
     const error = describeError(thrown)
     errors.push(error, ...[...pending].map(({ topology, id }) => ({ topology, source: id, ...error })))
   }
+  // Also after a timeout, which is when a report matters most. Each request has a time limit of its own.
+  await Promise.all(sources.map(async ({ sendReport }) => await sendReport?.(signal)))
   const { plan, dials, observations, connections } = state
   const retired = retiredNodes({
     plan,

@@ -1,12 +1,14 @@
 // Opens and closes what the runner acts on: the state file, the sources and the driver.
 import { type Config, controllerOf, type SourceConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
+import type { HealthReport } from '../../core/health/report.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { State } from '../../core/plan/state.ts'
 import type { SocketSeam } from '../../beam/open-socket.ts'
 import type { Source } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Clock } from '../../runtime/clock.ts'
+import { VERSION } from '../../runtime/version.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { findSelf, ownNode } from '../config/node-name.ts'
 import { driverOf } from '../distributions/adapter.ts'
@@ -18,9 +20,11 @@ import type { StateWriter } from './state-file.ts'
 import { type OpenSource, openSource } from '../plugins/open.ts'
 import type { GroupOf } from '../state/facts.ts'
 import { configuredGroups } from '../state/groups.ts'
+import { healthReportOf } from '../state/health-report.ts'
 import type { DeferredWarning } from '../state/inputs.ts'
 import { addressesIn, isMember } from '../state/members.ts'
 import type { Role } from '../state/role.ts'
+import type { Snapshot } from '../state/snapshot.ts'
 import type { AgentState } from '../state/state.ts'
 
 /** What a running agent holds open. */
@@ -48,6 +52,7 @@ interface ResourceSeams extends SocketSeam {
 interface ResourceOptions {
   readonly role: Role
   readonly state: Readonly<AgentState>
+  readonly snapshot: () => Snapshot
   readonly clock: Clock
   readonly signal: AbortSignal
   readonly events: Events
@@ -59,7 +64,7 @@ const CLOSE_TIMEOUT_MS = 5_000
 export async function openResources(
   config: Config,
   seams: ResourceSeams,
-  { role, state, clock, signal, events }: ResourceOptions,
+  { role, state, snapshot, clock, signal, events }: ResourceOptions,
 ): Promise<AgentResources> {
   const { distribution, loadSource: load, openSocket } = seams
   const log = events.logFor()
@@ -73,6 +78,10 @@ export async function openResources(
   // A source asks for the address only when it is queried, and the driver is open by then.
   const address = () => (opened?.kind === 'node' ? opened.address() : undefined)
   const incarnation = async () => (await opened?.report())?.incarnation
+  function reportOn(topology: string): HealthReport | undefined {
+    const counts = healthReportOf(topology, { snapshot: snapshot(), state, config })
+    return counts && { version: VERSION, ...counts }
+  }
   const file = config.agent.state
   // Import it only if there is a state file: it needs node:fs/promises, which costs each agent 1 MB of memory.
   const stateFile = file === undefined ? undefined : { file, ...(await import('./state-file.ts')) }
@@ -103,6 +112,7 @@ export async function openResources(
         self: ownNode(config, self),
         address,
         incarnation,
+        report: () => reportOn(topology),
         clock,
         log: events.logFor({ topology }),
         ...(load && { load }),

@@ -16,6 +16,8 @@ export interface LeaseKeeper {
   announce(signal: AbortSignal, options?: { members?: boolean }): Promise<Listing | undefined>
   /** Renews until `signal`. Resolves when no request is in flight. */
   keep(signal: AbortSignal): Promise<void>
+  /** Renews ahead of time, unless the last renewal has failed. The next regular renewal counts from this one. */
+  renewEarly(signal: AbortSignal): Promise<void>
   /** Checks in a listing whether another instance of the node holds the lease now. */
   checkHolder(listing: Listing): void
   /** Ends the lease, and does not renew it again. Rejects with the function's error. */
@@ -44,6 +46,8 @@ export interface LeaseKeeperOptions {
   log: Log
   /** Returns the id of this run of the node. */
   id: () => string
+  /** Returns the report to send with a renewal. */
+  report?: () => Registration['report']
 }
 
 /** The id for single lookups, as under cron. With a random id each would count as a restart of the node. */
@@ -83,6 +87,7 @@ export function createLeaseKeeper({
   clock,
   log,
   id,
+  report: takeReport,
 }: LeaseKeeperOptions): LeaseKeeper {
   let grantedMs = ttlMs ?? TTL_MS
   let [failures, nextAt] = [0, 0]
@@ -98,13 +103,15 @@ export function createLeaseKeeper({
   let leftId: string | undefined
   let failing: string | undefined
   let hasWarned = false
+  let earlyRenewals = 0
   let inFlight: Promise<unknown> = Promise.resolve()
   const isOver = (signal: AbortSignal) => signal.aborted || hasLeft || leftId === id()
 
   async function renew(signal: AbortSignal, wanted: boolean): Promise<Listing | undefined> {
     if (isOver(signal) || isReplaced) return undefined
     const at = address()
-    const own = { ...(at && { address: at }), ...(meta && { meta }) }
+    const report = takeReport?.()
+    const own = { ...(at && { address: at }), ...(meta && { meta }), ...(report && { report }) }
     const startedAt = clock.now()
     try {
       const registered = await client.register(
@@ -175,10 +182,18 @@ export function createLeaseKeeper({
         const latestMs = latest * grantedMs
         // A clock that was set back must not delay the renewal. While another instance holds the lease, nothing is sent.
         const dueMs = Math.min(nextAt - clock.now(), Math.max(latestMs, retryMs))
+        const before = earlyRenewals
         await clock.sleep(isReplaced ? Math.min(latestMs, MAX_RETRY_MS) : dueMs, signal)
-        if (!signal.aborted) await announce(signal)
+        if (earlyRenewals !== before) await inFlight
+        else if (!signal.aborted) await announce(signal)
       }
       await inFlight
+    },
+
+    async renewEarly(signal) {
+      if (failing !== undefined) return
+      earlyRenewals++
+      await announce(signal)
     },
 
     checkHolder({ members, asked }) {

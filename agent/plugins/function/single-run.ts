@@ -2,6 +2,7 @@
 // the same id, or each would count as a restart. The next incarnation needs another, because the registry refuses an id
 // that has left. So the id is derived from the incarnation.
 import { describeError } from '../../../core/common/error.ts'
+import type { HealthReport } from '../../../core/health/report.ts'
 import { memberNamed, type Observation } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Client } from '../../../clients/typescript/client.ts'
@@ -12,6 +13,8 @@ import { ONCE } from './lease.ts'
 export interface IncarnationContext extends SourceContext {
   /** Resolves with undefined if the distribution has no incarnations. Rejects if the node does not respond. */
   readonly incarnation?: () => Promise<number | undefined>
+  /** Returns the node's report. Undefined while it has nothing to report. */
+  readonly report?: () => HealthReport | undefined
 }
 
 interface RegisteredNode {

@@ -7,12 +7,19 @@ import { factOf } from '../../../core/common/excerpt.ts'
 import { type Member, memberNamed, type Observation } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { remarksOf, upstreamNotice } from '../../../core/model/notice.ts'
-import { type Asked, type Client, createClient, type Listing } from '../../../clients/typescript/client.ts'
+import {
+  type Asked,
+  type Client,
+  type ClientOptions,
+  createClient,
+  type Listing,
+} from '../../../clients/typescript/client.ts'
 import type { Source, SourceContext } from '../../../sources/source.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { jitter, spread } from '../../../core/common/backoff.ts'
 import { readTokenFile } from '../../../runtime/value-file.ts'
 import { createLeaseKeeper, type LeaseKeeper, ONCE, withPreflight } from './lease.ts'
+import { createReporter, type Reporter } from './reporter.ts'
 import { type IncarnationContext, leaveEarlierLease, singleRunId, withOwnLeave } from './single-run.ts'
 import { withDeadline } from '../../../runtime/with-timeout.ts'
 import { createRateLimiter, failureWaitMs } from '../../../sources/shared/rate-limit.ts'
@@ -27,6 +34,12 @@ const MIN_WAITED_FRACTION = 0.9
 const FAST_POLL_MS = 600_000
 // A source has 2 s to announce a leave, also if the node hangs.
 const LEAVE_INCARNATION_MS = 1_000
+
+/** The `function` source. */
+export interface FunctionSource extends Source<FunctionOptions> {
+  /** Sends the node's report, unless the last lookup or renewal has sent the same. A round calls it at its end. */
+  readonly sendReport: (signal: AbortSignal) => Promise<void>
+}
 
 /** What a test may replace: the clock, and the random id of each start. */
 export interface FunctionSeams {
@@ -43,23 +56,38 @@ export interface FunctionSeams {
 export function createFunctionSource({
   clock = systemClock,
   newId = () => crypto.randomUUID(),
-}: FunctionSeams = {}): Source<FunctionOptions> {
+}: FunctionSeams = {}): FunctionSource {
   const read = createReader()
   let client: Client | undefined
   let lease: LeaseKeeper | undefined
+  let reporter: Reporter | undefined
   let id: string | undefined
   let singleId = ONCE
 
-  function clientOf(
+  function clientOptions(
     { url, topology = '', token, tokenFile, timeout }: FunctionOptions,
     { fetch, now }: SourceContext,
-  ): Client {
+  ): ClientOptions {
     // No retries, because the source is queried again anyway.
     const rest = { fetch, clock: { ...clock, now }, timeoutMs: timeout, retries: 0 }
     const advice = 'Put only the token in tokenFile, and make it readable by this user.'
     const readToken = tokenFile === undefined ? undefined : () => readTokenFile(tokenFile, advice)
-    client ??= createClient({ url, topology, token, readToken, ...rest })
+    return { url, topology, token, readToken, ...rest }
+  }
+
+  function clientOf(options: FunctionOptions, context: SourceContext): Client {
+    client ??= createClient(clientOptions(options, context))
     return client
+  }
+
+  /** Returns what sends this node's report; undefined if the caller is not the agent of a node. */
+  function reporterOf(options: FunctionOptions, context: IncarnationContext): Reporter | undefined {
+    const { self, report: read, listenOnly, log } = context
+    if (read === undefined || self === undefined || listenOnly) return undefined
+    const keeper = leaseOf(options, context)
+    const parts = { self, read, keeper, log, clock: { ...clock, now: context.now } }
+    reporter ??= createReporter({ ...parts, client: clientOptions(options, context) })
+    return reporter
   }
 
   /** Returns the keeper of this node's lease; undefined if the node must not be registered. */
@@ -76,7 +104,7 @@ export function createFunctionSource({
       log,
       clock: { ...clock, now: context.now },
     }
-    lease ??= createLeaseKeeper({ ...own, ttlMs, meta, id: () => id ?? singleId })
+    lease ??= createLeaseKeeper({ ...own, ttlMs, meta, id: () => id ?? singleId, report: () => reporter?.take() })
     return lease
   }
 
@@ -87,10 +115,13 @@ export function createFunctionSource({
       const { signal, source, self, listenOnly, incarnation } = context
       const client = clientOf(options, context)
       const keeper = leaseOf(options, context)
+      const reporting = reporterOf(options, context)
       if (keeper !== undefined && self !== undefined && id === undefined)
         singleId = await singleRunId(incarnation, { client, node: self, signal })
       const registered = await keeper?.announce(signal, { members: true })
       const observation = read(registered ?? (await client.members({ signal })), source)
+      // An agent with `watch: false` has no other occasion.
+      if (keeper === undefined) await reporting?.sendIfDue(signal)
       if (keeper !== undefined && self !== undefined && registered === undefined)
         return withOwnLeave(observation, { node: self, id: id ?? singleId, now: context.now() })
       // `rollcall look` should show the registration error that an agent would get.
@@ -100,8 +131,11 @@ export function createFunctionSource({
 
     watch(options, context) {
       id ??= newId()
-      return follow({ client: clientOf(options, context), lease: leaseOf(options, context), context, clock, read })
+      const parts = { lease: leaseOf(options, context), reporter: reporterOf(options, context) }
+      return follow({ client: clientOf(options, context), ...parts, context, clock, read })
     },
+
+    sendReport: async (signal) => await reporter?.sendIfDue(signal),
 
     async leave(options, context: IncarnationContext) {
       const { signal, self, incarnation } = context
@@ -131,12 +165,13 @@ async function tryRegistration(client: Client, node: NodeName, signal: AbortSign
 interface FunctionWatch {
   client: Client
   lease: LeaseKeeper | undefined
+  reporter: Reporter | undefined
   context: SourceContext
   clock: Clock
   read: (listing: Listing, source: string) => Observation
 }
 
-async function* follow({ client, lease, context, clock, read }: FunctionWatch): AsyncGenerator<Observation> {
+async function* follow({ client, lease, reporter, context, clock, read }: FunctionWatch): AsyncGenerator<Observation> {
   const { source, now, intervalMs = INTERVAL_MS } = context
   const done = new AbortController()
   const signal = AbortSignal.any([context.signal, done.signal])
@@ -148,7 +183,7 @@ async function* follow({ client, lease, context, clock, read }: FunctionWatch): 
   let wasInterrupted = false
   let [responses, failures, revision] = [0, 0, '']
   let first = await lease?.announce(signal, { members: true })
-  const renewing = lease?.keep(signal)
+  const background = Promise.all([lease?.keep(signal), reporter?.keep(signal)])
 
   async function longPoll(waitMs: number): Promise<Listing> {
     const startedAt = clock.now()
@@ -209,7 +244,7 @@ async function* follow({ client, lease, context, clock, read }: FunctionWatch): 
     }
   } finally {
     done.abort()
-    await renewing
+    await background
   }
 }
 

@@ -1,0 +1,91 @@
+// Decides when a node's agent sends its report (core/health/report.ts) to the discovery function. A registered node
+// sends it with each renewal, so at rest it needs no further request. Any other node sends a plan request that asks for
+// no plan, once a minute. Both send it every 5 s while it changes or has missing peers.
+import { type CallerOptions, createCaller, topologyUrl } from '../../../clients/typescript/caller.ts'
+import { jitter } from '../../../core/common/backoff.ts'
+import { describeError } from '../../../core/common/error.ts'
+import { type HealthReport, isAtRest, REPORT_INTERVAL_MS } from '../../../core/health/report.ts'
+import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Clock } from '../../../runtime/clock.ts'
+import type { Log } from '../../../runtime/log.ts'
+import type { LeaseKeeper } from './lease.ts'
+
+/** Sends the reports of one node to one topology. No call rejects. */
+export interface Reporter {
+  /** Returns the current report for a renewal, and notes it as sent. */
+  take(): HealthReport | undefined
+  sendIfDue(signal: AbortSignal): Promise<void>
+  /** Sends what is due until `signal`. */
+  keep(signal: AbortSignal): Promise<void>
+}
+
+interface ReporterOptions {
+  readonly self: NodeName
+  readonly read: () => HealthReport | undefined
+  /** Undefined if the node does not register. */
+  readonly keeper: LeaseKeeper | undefined
+  readonly client: CallerOptions & { url: string; topology: string }
+  readonly clock: Clock
+  readonly log: Log
+}
+
+// The function counts the report of a plan request for 90 s.
+const REFRESH_MS = 55_000
+// After a refusal. An older function also makes a whole plan for each request, which is costly in a large cluster.
+const UNSUPPORTED_MS = 3_600_000
+
+/** Creates a reporter. It sends nothing before the first call. */
+export function createReporter({ self, read, keeper, client, clock, log }: ReporterOptions): Reporter {
+  const call = createCaller(client)
+  let sent: { report: HealthReport | undefined; at: number } = { report: undefined, at: -Infinity }
+  let pause = { at: 0, ms: 0 }
+  const msSince = (at: number) => Math.abs(clock.now() - at)
+
+  function take(): HealthReport | undefined {
+    sent = { report: read(), at: clock.now() }
+    return sent.report
+  }
+
+  async function sendIfDue(signal: AbortSignal): Promise<void> {
+    const report = read()
+    if (report?.expected === undefined) return
+    const isKnown = isAtRest(sent.report, report)
+    if (keeper !== undefined) return isKnown ? undefined : await keeper.renewEarly(signal)
+    if ((isKnown && msSince(sent.at) < REFRESH_MS) || msSince(pause.at) < pause.ms) return
+    sent = { report, at: clock.now() }
+    await sendInPlanRequest(report, signal)
+  }
+
+  async function sendInPlanRequest(report: HealthReport, signal: AbortSignal): Promise<void> {
+    const body = JSON.stringify({ self, connected: [], report })
+    const request = { method: 'POST', path: `${topologyUrl(client)}/plan`, headers: { Prefer: 'return=minimal' }, body }
+    try {
+      const { status } = await call(request, { signal })
+      if (status !== 204) pauseReports('the discovery function is older than 0.4.0')
+    } catch (error) {
+      const { code, message, retryAfterMs = 0 } = describeError(error)
+      sent.report = undefined
+      if (code.endsWith('_forbidden')) return pauseReports(message)
+      pause = { at: clock.now(), ms: retryAfterMs }
+      // The lookups report a function that is down.
+      log.debug({ code }, `cannot send this node's report: ${message}`)
+    }
+  }
+
+  function pauseReports(cause: string): void {
+    pause = { at: clock.now(), ms: UNSUPPORTED_MS }
+    log.info({}, `the discovery function will not show this node's health: ${cause}`)
+  }
+
+  return {
+    take,
+    sendIfDue,
+    async keep(signal) {
+      while (!signal.aborted) {
+        const remainingMs = REPORT_INTERVAL_MS - msSince(sent.at)
+        await clock.sleep(remainingMs > 0 ? remainingMs : jitter(REPORT_INTERVAL_MS, clock), signal)
+        if (!signal.aborted && msSince(sent.at) >= REPORT_INTERVAL_MS) await sendIfDue(signal)
+      }
+    },
+  }
+}

@@ -1,0 +1,63 @@
+// A node's report for a discovery function (core/health/report.ts), concluded from its agent's snapshot.
+import type { Config } from '../../core/config/config.ts'
+import { type HealthReport, MAX_MISSING, type MissingPeer } from '../../core/health/report.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { ownEntry } from '../../core/plan/state.ts'
+import type { Sighting } from './facts.ts'
+import { membersOf } from './members.ts'
+import { keepsRefusing } from './sightings.ts'
+import type { MemberView, Snapshot } from './snapshot.ts'
+import type { AgentState } from './state.ts'
+
+/** A report without the version, which the state machine does not know. */
+type Counts = Omit<HealthReport, 'version'>
+
+interface ReportInput {
+  readonly snapshot: Snapshot
+  readonly state: Readonly<AgentState>
+  readonly config: Config
+}
+
+/** Returns undefined while the node's connections are unknown, and after it has left. */
+export function healthReportOf(topology: string, { snapshot, state, config }: ReportInput): Counts | undefined {
+  const { plan, connections, error, members, expected, sightings } = snapshot
+  const { isOut } = state.pair
+  if (connections.status !== 'true' || error !== undefined || (plan?.leave && !isOut)) return undefined
+  const isPartial = (ownEntry(config.topologies, topology)?.mesh ?? 'full') !== 'full'
+  const known = membersOf(plan?.state, topology).flatMap((node) => members.get(node) ?? [])
+  // A node that stays out because of an unreachable pair expects no peer, but it is not fine.
+  const peers = known.filter(({ node, isListed }) => (isOut ? isListed : expected.get(topology)?.has(node)))
+  const connected = peers.filter((peer) => peer.state === 'connected').map(({ node }) => node)
+  if (plan === undefined || state.observations.pending.some((source) => source.topology === topology)) {
+    // The first registration precedes the first lookup. At rest, this count saves a cron job a second one.
+    if (isPartial || connected.length < peers.length) return undefined
+    return countsOf(known.length > 0 ? connected : [...snapshot.links])
+  }
+  const seen = new Map(sightings.get(topology)?.map((each) => [each.name, each]))
+  const missing = peers
+    .filter((peer) => peer.state !== 'connected')
+    .map((peer) => (isOut ? apartFrom(peer) : missingPeer(peer, seen.get(peer.node))))
+    .sort((a, b) => Number(!a.unexpected) - Number(!b.unexpected) || (a.node < b.node ? -1 : 1))
+  return {
+    ...countsOf(connected),
+    expected: peers.length,
+    missing: missing.slice(0, MAX_MISSING),
+    ...(isPartial && { partial: true }),
+  }
+}
+
+function countsOf(connected: readonly NodeName[]): Counts {
+  const [firstPeer] = connected.toSorted()
+  return { connected: connected.length, ...(firstPeer !== undefined && { firstPeer }) }
+}
+
+function missingPeer({ node, reach, lastError }: MemberView, sighting: Sighting | undefined): MissingPeer {
+  // An agent cannot tell a crash from a shutdown without `rollcall leave`, so a peer that has stopped is no surprise.
+  const isLost = reach === 'silent' && sighting?.wasConnected === true
+  const isRefusing = reach === 'refuses' || (sighting !== undefined && keepsRefusing(sighting))
+  return { node, ...(lastError && { code: lastError.code }), ...((isLost || isRefusing) && { unexpected: true }) }
+}
+
+function apartFrom({ node }: MemberView): MissingPeer {
+  return { node, code: 'pair_apart', unexpected: true }
+}
