@@ -10,7 +10,7 @@
 -module(rollcall_absence).
 
 -export([new/1, connected/2, announced/3, dial_failed/4, retain/2, unchecked/2, checked/4]).
--export([retired/1, is_retired/2, is_gone/2, is_refusing/2]).
+-export([retired/1, is_retired/2, is_gone/2, is_refusing/2, explain/2]).
 -export_type([absences/0]).
 
 %% How long a listed node may be away without a warning. As in the agent, it outlasts a default lease or DNS TTL.
@@ -22,6 +22,10 @@
     is_silent = false :: boolean(),
     %% Whether the node has a client or an agent, and has not announced that it leaves or stops.
     is_staying = false :: boolean(),
+    %% Whether a dial has failed while it was staying.
+    is_lost = false :: boolean(),
+    %% Why the last dial failed.
+    cause = none :: atom(),
     %% The first failed dial since the node was connected or delisted.
     failing_since = none :: none | integer(),
     %% With `omitted', the sources lack this node too, so their list may be wrong.
@@ -47,8 +51,9 @@ announced(Node, Intent, Absences) ->
     Absences#{atom_to_binary(Node) => #absence{is_staying = Intent =:= stays}}.
 
 %% Records a failed dial, and returns its log level.
--spec dial_failed(node(), rollcall_handshake:reach(), Now :: integer(), absences()) -> {info | warning, absences()}.
-dial_failed(Node, Reach, Now, Absences) ->
+-spec dial_failed(node(), {rollcall_handshake:reach(), Cause :: atom()}, Now :: integer(), absences()) ->
+    {info | warning, absences()}.
+dial_failed(Node, {Reach, Cause}, Now, Absences) ->
     Name = atom_to_binary(Node),
     #absence{reach = Known, is_staying = IsLost} = Before = find(Name, Absences),
     Since = failing_since(Before, Now),
@@ -57,6 +62,8 @@ dial_failed(Node, Reach, Now, Absences) ->
         reach = if Reach =:= unknown -> Known; true -> Reach end,
         is_silent = Reach =:= unknown,
         is_staying = false,
+        is_lost = IsLost orelse Before#absence.is_lost,
+        cause = Cause,
         failing_since = Since
     },
     case lists:member(Node, nodes(connected)) of
@@ -117,6 +124,12 @@ is_gone(Name, Absences) ->
 -spec is_refusing(binary(), absences()) -> boolean().
 is_refusing(Name, Absences) ->
     (find(Name, Absences))#absence.reach =:= running.
+
+%% Why the last dial of a missing peer failed, and whether no deploy can explain that it is missing.
+-spec explain(binary(), absences()) -> {Cause :: atom(), IsUnexpected :: boolean()}.
+explain(Name, Absences) ->
+    #absence{cause = Cause, reach = Reach, is_staying = IsStaying, is_lost = IsLost} = find(Name, Absences),
+    {Cause, Reach =:= running orelse IsStaying orelse IsLost}.
 
 find(Name, Absences) ->
     maps:get(Name, Absences, #absence{}).

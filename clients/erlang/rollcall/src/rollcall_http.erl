@@ -18,7 +18,7 @@
     {plan, map()}
     | {members}
     | {wait, Revision :: string(), IsLong :: boolean()}
-    | {register, Id :: string(), true | map()}
+    | {register, Id :: string(), true | map(), rollcall_health:report() | none}
     | {deregister, Id :: string()}.
 -type result() :: {ok, Headers :: list(), binary()} | {unchanged, Headers :: list()} | {error, binary(), iodata()}.
 
@@ -133,8 +133,8 @@ request({members}) ->
     {"GET", "/members", [], <<>>};
 request({wait, Revision, IsLong}) ->
     {"GET", ["/members", ["?wait=25s" || IsLong]], [{"if-none-match", "W/\"" ++ Revision ++ "\""}], <<>>};
-request({register, Id, Register}) ->
-    with_body("PUT", member(), rollcall_text:registration(Id, Register));
+request({register, Id, Register, Report}) ->
+    with_body("PUT", member(), rollcall_text:registration(Id, Register, Report));
 request({deregister, Id}) ->
     {"DELETE", [member(), "?id=", Id], [], <<>>}.
 

@@ -1,7 +1,7 @@
 %% @private The peers of the last plan, and what follows from them: the redials, `formed' and `joined'.
 -module(rollcall_peers).
 
--export([new/0, update/3, add/2, is_known/2, listed/1, to_redial/2, missing/3]).
+-export([new/0, update/3, add/2, is_known/2, listed/1, to_redial/2, missing/3, expected/3]).
 -export([is_formed/2, is_last/3, check_join/3]).
 -export_type([peers/0]).
 
@@ -65,6 +65,11 @@ to_redial(Peers, Intents) ->
 missing(Peers, Intents, Absences) ->
     Names = to_redial(Peers, Intents) -- rollcall_absence:retired(Absences),
     lists:flatmap(fun existing_node/1, Names).
+
+%% The peers that should be connected, whether they are or not.
+-spec expected(peers(), intents(), absences()) -> [binary()].
+expected(Peers, Intents, Absences) ->
+    staying(Peers, Intents) -- (rollcall_absence:retired(Absences) -- names(nodes(connected))).
 
 existing_node(Name) ->
     try
