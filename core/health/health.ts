@@ -21,7 +21,7 @@ export interface KeptReport {
   readonly until: number
 }
 
-/** The input of {@link healthOf}. */
+/** The input of {@link deriveHealth}. */
 export interface HealthInput {
   readonly members: readonly Member[]
   /** The merged outcome of the sources. */
@@ -57,7 +57,7 @@ interface ReportSummary extends Pick<StoredReport, 'version' | 'connected' | 'ex
 }
 
 /** Derives the health of a cluster, in time linear in the number of members. */
-export function healthOf(input: HealthInput): Health {
+export function deriveHealth(input: HealthInput): Health {
   const { members, reportOf, now } = input
   const names = new Set(members.filter(({ status }) => status === 'up').map(({ node }) => node))
   const current = reportersOf(names, input)

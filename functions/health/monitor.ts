@@ -1,6 +1,6 @@
 // The health of each topology, as this instance knows it. The route, the page, the metrics and the log all read it
 // here. It queries no source and no store, and nothing else in the function depends on a report.
-import { type Health, healthOf, type KeptReport } from '../../core/health/health.ts'
+import { type Health, deriveHealth, type KeptReport } from '../../core/health/health.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { CachedSource } from '../cache/cached-source.ts'
@@ -41,7 +41,7 @@ export function createHealthMonitor({ leaseReportOf, now, log }: MonitorOptions)
     const outcomes = cache.sources.map((source) => (isOutdated(source, cache) ? 'partial' : source.last()?.outcome))
     const [outcome = 'complete', ...others] = new Set(outcomes.map((each) => each ?? 'failed'))
     const kept = planReports.get(cache)
-    return healthOf({
+    return deriveHealth({
       members: snapshot?.members ?? [],
       outcome: others.length === 0 ? outcome : 'partial',
       reportOf: (node) => leaseReportOf(cache, node) ?? kept?.reportOf(node),
