@@ -1,16 +1,14 @@
 import { describeDuration } from '../../../core/schema/duration.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { type Html, html } from '../../../runtime/page/html.ts'
+import { drawMatrix } from '../../../runtime/page/matrix.ts'
+import type { MeshPicture } from '../../../runtime/page/mesh-picture.ts'
+import { drawRing, MAX_RING } from '../../../runtime/page/ring.ts'
 import { faultsOf, type MeshFaults, splitByGroup, summarizeMesh } from '../../status/mesh-faults.ts'
 import { isFullyConnected, type MeshReport, type NodeReport } from '../../run/survey.ts'
-import { drawMatrix } from './matrix.ts'
 
-// In a ring of more nodes, the lines can no longer be told apart.
-const MAX_RING = 12
 const MAX_FAULTY = 25
 const MAX_NAMES = 5
-// The size of the ring, in the units of its drawing. The circles of the nodes have room for a number.
-const [CENTRE, RADIUS, CIRCLE] = [160, 141, 17]
 
 /** The report of one group with its faults and its drawing. */
 interface DrawnGroup {
@@ -37,7 +35,7 @@ export function drawMesh(whole: MeshReport): DrawnMesh {
   const groups = splitByGroup(whole).map(({ group, report }) => {
     const { nodes } = report
     const faults = faultsOf(report)
-    const draw = nodes.length <= MAX_RING ? drawRing : drawMany
+    const draw = nodes.length <= MAX_RING ? drawFew : drawMany
     return { group, report, faults, drawing: nodes.length === 0 ? undefined : draw(nodes, faults) }
   })
   const mesh = { report: whole, groups }
@@ -72,29 +70,25 @@ export function describeLinks(node: NodeName, { groups }: DrawnMesh): Html | und
   return html`<p>Connected to all members${group !== undefined && ` of ${group}`}${missing.length > 0 && ` except ${nameSome(missing)}`}</p>`
 }
 
-function drawRing(nodes: readonly NodeReport[], faults: MeshFaults): Html {
-  const { missing } = faults
-  const points = nodes.map((_, index) => {
-    const angle = (2 * Math.PI * index) / nodes.length - Math.PI / 2
-    return [CENTRE + RADIUS * Math.cos(angle), CENTRE + RADIUS * Math.sin(angle)].map((value) => value.toFixed(1))
-  })
-  const lines = { there: '', unknown: '', missing: '' }
-  nodes.forEach((row, from) => {
-    for (const [to, other] of nodes.entries()) {
-      const isUnknown = 'error' in row && 'error' in other
-      const kind = missing.get(row.node)?.has(other.node) ? 'missing' : isUnknown ? 'unknown' : 'there'
-      if (to > from) lines[kind] += `M${points[from]?.join()}L${points[to]?.join()}`
-    }
-  })
-  const height = Math.max(...points.map(([, y]) => Number(y))) + CENTRE - RADIUS
-  // The list beside the drawing says the same in words.
-  return html`<div class="ring"><svg viewBox="0 0 ${2 * CENTRE} ${height}" aria-hidden="true">
-${Object.entries(lines).map(([kind, path]) => path !== '' && html`<path class="${kind}" d="${path}"/>`)}
-${nodes.map((row, index) => {
-  const [x, y] = points[index] ?? []
-  return html`<g${'error' in row && html` class="silent"`}><circle cx="${x}" cy="${y}" r="${CIRCLE}"/><text x="${x}" y="${y}">${index + 1}</text></g>`
-})}</svg>
-<ol>${nodes.map((row, index) => html`<li><i>${index + 1}</i><div>${row.node}${describeRow(row, faults)}</div></li>`)}</ol></div>`
+function pictureOf(nodes: readonly NodeReport[], faults: MeshFaults): MeshPicture {
+  const { missing, alone, refusing, silent, gaps } = faults
+
+  function labelOf(node: NodeName): string | undefined {
+    if (refusing.has(node)) return 'refuses'
+    if (silent.has(node)) return 'no response'
+    if (alone.has(node)) return 'alone'
+    const count = gaps.get(node) ?? 0
+    return count > 0 ? `${count} missing` : undefined
+  }
+
+  return { missing, alone, unknown: new Set(nodes.flatMap((row) => ('error' in row ? [row.node] : []))), labelOf }
+}
+
+function drawFew(nodes: readonly NodeReport[], faults: MeshFaults): Html {
+  return drawRing(
+    pictureOf(nodes, faults),
+    nodes.map((row) => describeRow(row, faults)),
+  )
 }
 
 function describeRow(row: NodeReport, { silent, refusing, alone, missing, gaps }: MeshFaults): Html {
@@ -117,7 +111,7 @@ function drawMany(nodes: readonly NodeReport[], faults: MeshFaults): Html {
   const faulty = nodes.filter((row) => countOf(row) > 0).toSorted((one, other) => countOf(other) - countOf(one))
   const rows = faulty.slice(0, MAX_FAULTY).map((row) => html`<li>${row.node}${describeRow(row, faults)}</li>`)
   const more = faulty.length - MAX_FAULTY
-  return html`${drawMatrix(faults, new Set(nodes.flatMap((row) => ('error' in row ? [row.node] : []))))}
+  return html`${drawMatrix(pictureOf(nodes, faults))}
 ${
   rows.length > 0 &&
   html`<details data-key="faults"><summary>Missing connections by node</summary><ul class="rows">${rows}</ul>

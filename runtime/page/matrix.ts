@@ -1,29 +1,27 @@
 // The adjacency matrix of a mesh that is too large for a ring. Each row is one small SVG, with runs of cells merged into one rectangle.
-import type { NodeName } from '../../../core/model/node-name.ts'
-import { describeCount, type Html, html } from '../../../runtime/page/html.ts'
-import type { MeshFaults } from '../../status/mesh-faults.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { describeCount, type Html, html } from './html.ts'
+import type { MeshPicture } from './mesh-picture.ts'
 
 // Above this, nodes with the same connections share a row.
 const MAX_ROWS = 50
 const MAX_GROUPS = 25
 
 /** Draws which nodes are connected to each other, with a column for each member. */
-export function drawMatrix(faults: MeshFaults, unasked: ReadonlySet<NodeName>): Html {
-  const { missing, gaps } = faults
+export function drawMatrix({ missing, alone, unknown: unasked, labelOf }: MeshPicture): Html {
   const names = [...missing.keys()]
   const columnOf = new Map(names.map((node, index) => [node, index]))
   const isDense = names.length > MAX_ROWS
   const cells = (nodes: Iterable<NodeName> = []) => pathOf(Array.from(nodes, (node) => columnOf.get(node) ?? 0))
   const kindOf = (node: NodeName) =>
-    faults.alone.has(node) ? 'alone' : `${faults.refusing.has(node)}${unasked.has(node)}${cells(missing.get(node))}`
+    alone.has(node) ? 'alone' : `${labelOf(node)}${unasked.has(node)}${cells(missing.get(node))}`
   const groups = isDense
     ? [...Map.groupBy(names, kindOf).values()].toSorted((one, other) => other.length - one.length)
     : names.map((node) => [node])
   const label = labelsFor(names)
 
   function drawRow([node = '', ...others]: readonly NodeName[]): Html {
-    const count = gaps.get(node) ?? 0
-    const text = labelFault(node, faults) ?? (count > 0 && `${count} missing`)
+    const text = labelOf(node)
     const paths = {
       // Whether two nodes without a list are connected to each other is not known.
       unknown: cells(unasked.has(node) ? unasked : []),
@@ -45,12 +43,6 @@ export function drawMatrix(faults: MeshFaults, unasked: ReadonlySet<NodeName>): 
 <ol class="matrix${isDense && ' dense'}">${shown.map(drawRow)}</ol>
 <p class="key soft">${isDense ? 'A column for each member, a row for those with the same connections:' : 'A row and a column for each member:'} <span>connected</span> <span class="missing">missing</span>${unasked.size > 0 && html` <span class="unknown">unknown</span>`}</p>
 ${more > 0 && html`<p class="soft">Use the search for the ${describeCount(more, 'member')} without a row.</p>`}`
-}
-
-function labelFault(node: NodeName, { refusing, silent, alone }: MeshFaults): string | undefined {
-  if (refusing.has(node)) return 'refuses'
-  if (silent.has(node)) return 'no response'
-  return alone.has(node) ? 'alone' : undefined
 }
 
 /** Draws the cells of these columns. Neighbours become one rectangle. */

@@ -1,0 +1,15 @@
+// The picture of a mesh, which the pages of the agent and of the discovery function share. ring.ts draws it for a few
+// members, and matrix.ts for many.
+import type { NodeName } from '../../core/model/node-name.ts'
+
+/** What is known about the connections of a full mesh. A pair that is neither missing nor unknown is connected. */
+export interface MeshPicture {
+  /** Every member in the order of the drawing, with those that it is not connected to. */
+  readonly missing: ReadonlyMap<NodeName, ReadonlySet<NodeName>>
+  /** The members that have not listed their connections. Nothing is known about a pair of them. */
+  readonly unknown: ReadonlySet<NodeName>
+  /** The members that are connected to no other. */
+  readonly alone: ReadonlySet<NodeName>
+  /** A member's fault in a word or two. */
+  readonly labelOf: (node: NodeName) => string | undefined
+}
