@@ -77,3 +77,8 @@ export function describeUnexpectedNodes({
   const others = warnings.filter(({ nodes }) => nodes.length > 0).map(({ code, message }) => ({ code, message }))
   return selfUnlisted ? [SELF_UNLISTED, ...others] : others
 }
+
+/** Whether a message has this node's name, and not just a longer one that contains it. */
+export function mentions(message: string, node: string): boolean {
+  return message.split(/[\s(]+/).some((word) => word === node || word.replace(/(?:'s)?[.,:;)]*$/, '') === node)
+}

@@ -6,7 +6,7 @@ import type { RecentEvent } from '../../agent/run/events.ts'
 import { describeConnected, describeTopology } from '../../agent/state/formation.ts'
 import type { NotReadyCause } from '../../agent/state/ready.ts'
 import { describeLookup } from '../../agent/status/describe-source.ts'
-import { describeGroup, describeRemoval, describeUnexpectedNodes } from '../../agent/status/sentences.ts'
+import { describeGroup, describeRemoval, describeUnexpectedNodes, mentions } from '../../agent/status/sentences.ts'
 import {
   isInUnreachablePair,
   countConnected,
@@ -71,7 +71,9 @@ export function describeStatus(agent: AgentStatus): string[] {
     ...describeUnnamed(agent),
     ...describeUnexpectedNodes(agent).map(({ message }) => message),
     ...(events.length === 0 ? [] : ['', 'recent events']),
-    ...events.slice(0, MAX_EVENTS).map((event) => `  ${ago(event.at).padEnd(10)}  ${describeEvent(event)}`),
+    ...events
+      .slice(0, MAX_EVENTS)
+      .map((event) => `  ${ago(event.at).padEnd(10)}  ${describeEvent(withoutRepeatedNode(event))}`),
   ]
 }
 
@@ -81,6 +83,10 @@ function describeAgent(agent: AgentStatus): string {
   const state = `${missing.length === 0 ? '' : 'not '}${role.words.state}`
   const connections = error === undefined ? describeConnected(agent, role) : 'connections unknown'
   return `${role.words.agent} ${self} (${version}): ${state}, ${connections}`
+}
+
+function withoutRepeatedNode({ node, ...event }: RecentEvent): RecentEvent {
+  return node === undefined || mentions(event.message, node) ? event : { ...event, node }
 }
 
 /** Describes an event in one line: `nodeup  b@10.0.0.2: node connected`. */

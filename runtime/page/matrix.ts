@@ -12,7 +12,13 @@ export function drawMatrix({ missing, alone, unknown: unasked, labelOf }: MeshPi
   const names = [...missing.keys()]
   const columnOf = new Map(names.map((node, index) => [node, index]))
   const isDense = names.length > MAX_ROWS
-  const cells = (nodes: Iterable<NodeName> = []) => pathOf(Array.from(nodes, (node) => columnOf.get(node) ?? 0))
+  // The members on one side of a split may share one set.
+  const drawn = new Map<Iterable<NodeName>, string>()
+  function cells(nodes: Iterable<NodeName> = []): string {
+    const path = drawn.get(nodes) ?? pathOf(Array.from(nodes, (node) => columnOf.get(node) ?? 0))
+    drawn.set(nodes, path)
+    return path
+  }
   const kindOf = (node: NodeName) =>
     alone.has(node) ? 'alone' : `${labelOf(node)}${unasked.has(node)}${cells(missing.get(node))}`
   const groups = isDense
@@ -25,8 +31,8 @@ export function drawMatrix({ missing, alone, unknown: unasked, labelOf }: MeshPi
     const paths = {
       // Whether two nodes without a list are connected to each other is not known.
       unknown: cells(unasked.has(node) ? unasked : []),
-      own: cells(isDense ? [] : [node]),
       missing: cells(missing.get(node)),
+      own: cells(isDense ? [] : [node]),
     }
     const whole = `M0 0h${names.length}v1H0z`
     return html`<li><i>${!isDense && (columnOf.get(node) ?? 0) + 1}</i><span>${others.length > 0 ? `${others.length + 1} nodes` : label(node)}</span><svg viewBox="0 0 ${names.length} 1" preserveAspectRatio="none" aria-hidden="true"><path class="there" d="${whole}"/>${Object.entries(

@@ -120,7 +120,7 @@ small { font-size: inherit; }
 .dense { row-gap: 4px; }
 .dense i { min-width: 0; }
 .dense .missing { stroke: var(--bad); vector-effect: non-scaling-stroke; }
-.own { fill: var(--soft); opacity: .6; }
+.own { fill: var(--soft); }
 .matrix .missing { fill: var(--bad); }
 .matrix .unknown { fill: var(--page); }
 

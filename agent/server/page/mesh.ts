@@ -44,7 +44,7 @@ export function drawMesh(whole: MeshReport): DrawnMesh {
 }
 
 /** Says in one paragraph whether the members of a group are connected to each other. */
-export function summarizeGroup({ group, report, faults }: DrawnGroup): Html {
+function summarizeGroup({ group, report, faults }: DrawnGroup): Html {
   return html`<p class="${isFullyConnected(report) ? 'ok' : 'bad'}">${group !== undefined && `${group}: `}${summarizeMesh(report, faults)}.</p>`
 }
 

@@ -4,15 +4,14 @@ import { searchField } from '../../../runtime/page/search.ts'
 import { ownEntry } from '../../../core/plan/state.ts'
 import type { SourceReport } from '../../../core/plan/types.ts'
 import type { RecentEvent } from '../../run/events.ts'
-import { describeGroup, describeUnexpectedNodes } from '../../status/sentences.ts'
+import { describeGroup, describeUnexpectedNodes, mentions } from '../../status/sentences.ts'
 import { describeConnected, describeTopology } from '../../state/formation.ts'
 import { countConnected } from '../../state/peers.ts'
-import { isAbsent } from '../../state/reach.ts'
 import { roleOf } from '../../state/role.ts'
 import { describeLookup, isResponding } from '../../status/describe-source.ts'
 import type { AgentStatus } from '../../status/status.ts'
 import { isFullyConnected } from '../../run/survey.ts'
-import { describeDrawn, type DrawnMesh, summarizeGroup } from './mesh.ts'
+import { describeDrawn, type DrawnMesh } from './mesh.ts'
 import { listFound, listPairs, listPeers, listRemovals, listUnnamed } from './peers.ts'
 
 // The page covers the last few minutes. The log has the rest.
@@ -53,26 +52,28 @@ ${listPairs(peers, now)}${listUnnamed(status.unnamed)}${listRemovals(peers, now)
 </div></div>`
 }
 
+/** The header states one verdict. The sections below have the details. */
 function summarize(status: AgentStatus, { sources: configured, mesh }: StatusOptions): Html {
   const { self, groups = [] } = status
-  const labels = LABELS[roleOf(status.controller).kind]
-  const { connected, total } = countConnected(status)
   const reports = Object.values(status.topologies)
   const all = Object.values(configured).flat().length
   const responding = reports.flatMap(({ sources }) => Object.values(sources)).filter(isResponding).length
   const kept = reports.reduce((sum, { guard }) => sum + (guard?.absent ?? 0), 0)
-  const absent = status.unnamed?.filter(({ reach }) => isAbsent(reach)).length ?? 0
-  const silent =
-    typeof mesh === 'string' ? undefined : mesh.groups.reduce((sum, { faults }) => sum + faults.silent.size, absent)
   return html`<section class="summary"><h1>${self}</h1>
-${describeHealth(status)}
+${describeHealth(status, mesh)}
 ${groups.length > 0 && html`<ul class="rows">${groups.map((group) => html`<li><b class="${group.formed && isUpToDate(status) ? 'ok' : 'bad'}">${group.name}</b> <span class="soft">${describeGroup(group)}</span></li>`)}</ul>`}
-${typeof mesh !== 'string' && mesh.groups.filter(({ report }) => !isFullyConnected(report)).map(summarizeGroup)}
 ${describeUnexpectedNodes(status).map(({ message }) => html`<p class="wait">${message}</p>`)}
-<dl>${!isUpToDate(status) ? fact(labels.connected, 'unknown', true) : fact(labels.connected, `${connected} of ${total}`, connected < total)}
+<dl>${countFact(status)}
 ${fact('Sources responding', `${responding} of ${all}`, responding < all)}
-${fact('Nodes not responding', silent ?? 'unknown', (silent ?? 0) > 0)}
 ${fact('Kept by mass-removal protection', kept, kept > 0)}</dl></section>`
+}
+
+/** The number of connections, unless the verdict has it. */
+function countFact(status: AgentStatus): Html | false {
+  const term = LABELS[roleOf(status.controller).kind].connected
+  if (!isUpToDate(status)) return fact(term, 'unknown', true)
+  const { connected, total } = countConnected(status)
+  return status.missing.length === 0 && status.health.status !== 'true' && fact(term, `${connected} of ${total}`, false)
 }
 
 /** Whether the agent knows its own connections. It does when only the other side of a partition is unknown. */
@@ -85,19 +86,23 @@ function fact(term: string, value: string | number, isBad: boolean): Html {
 }
 
 /** The headline of the page. */
-function describeHealth(status: AgentStatus): Html {
+function describeHealth(status: AgentStatus, mesh: StatusOptions['mesh']): Html {
   const { health, missing, paused, groups = [] } = status
   const role = roleOf(status.controller)
   if (missing.length > 0) {
     return html`<p class="bad">${role.words.notReady}.</p><ul class="causes">${missing.map((cause) => html`<li>${cause}</li>`)}</ul>`
   }
-  if (health.status !== 'true' && !isUpToDate(status)) return html`<p class="bad">${health.message}</p>`
+  if (health.status !== 'true') return html`<p class="bad">${health.message}</p>${paused && PAUSED}`
   const state = groups.length > 0 ? `There are ${groups.length} groups, each a cluster of its own` : role.words.ready
-  const summary = `${state}: ${describeConnected(status, role)}.`
-  if (health.status !== 'true') return html`<p class="bad">${health.message}</p><p>${summary}</p>${paused && PAUSED}`
-  if (paused) return PAUSED
+  const summary = `${state}: ${describeConnected(status, role)}`
   const { connected, total } = countConnected(status)
-  return html`<p class="${connected < total ? 'wait' : 'ok'}">${summary}</p>`
+  // Only the survey sees the connections between other nodes.
+  const hasOtherFault =
+    connected === total &&
+    typeof mesh !== 'string' &&
+    mesh.groups.some(({ report }) => !isFullyConnected(report) && report.nodes.length > 0)
+  const kind = hasOtherFault ? 'bad' : connected < total || paused ? 'wait' : 'ok'
+  return html`<p class="${kind}">${summary}${hasOtherFault && ', but the mesh has a fault'}.</p>${paused && PAUSED}`
 }
 
 function listSources(topology: string, ids: readonly string[], status: AgentStatus): Html {
@@ -105,10 +110,11 @@ function listSources(topology: string, ids: readonly string[], status: AgentStat
   const { formed = false, guard, sources = {} } = ownEntry(status.topologies, topology) ?? {}
   const formation = describeTopology(topology, { formed, roster: status, role: roleOf(status.controller) })
   const isKnown = isUpToDate(status)
+  const isInHeader = isKnown && Object.keys(status.topologies).length === 1
   const until = guard?.limited
     ? 'while that many are missing'
     : `for another ${describeDuration((guard?.until ?? now) - now)}`
-  return html`<h3>${topology}</h3><p class="${formed && isKnown ? 'ok' : 'wait'}">${!isKnown && 'last known: '}${formation}</p>
+  return html`<h3>${topology}</h3>${!isInHeader && html`<p class="${formed && isKnown ? 'ok' : 'wait'}">${!isKnown && 'last known: '}${formation}</p>`}
 ${
   guard !== undefined &&
   html`<p class="wait">${guard.absent} of ${guard.members} members are missing from the sources at once. Mass-removal protection keeps them connected ${until}.</p>`
@@ -139,6 +145,6 @@ function listEvents(events: readonly RecentEvent[], now: number): Html {
     const rest = index === groups.length - 1 ? 'others' : `${nodes.length - MAX_NAMES} more`
     const more = nodes.length > MAX_NAMES ? ` and ${rest}` : ''
     return html`<li><time datetime="${new Date(first.at).toISOString()}">${describeDuration(now - first.at)} ago</time>
-<p>${nodes.length > 0 && html`<b>${nodes.slice(0, MAX_NAMES).join(', ')}${more}</b> `}${first.message}</p></li>`
+<p>${nodes.some((node) => !mentions(first.message, node)) && html`<b>${nodes.slice(0, MAX_NAMES).join(', ')}${more}</b> `}${first.message}</p></li>`
   })}</ol>`
 }

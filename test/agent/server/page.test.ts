@@ -38,16 +38,44 @@ test('the page of an agent tells whether its node is in the cluster, and which p
 test('the page of a controller is about the cluster, with each node once', async () => {
   const page = await read(controllerOf({ count: 4, down: [2] }))
   const summary = 'The cluster is formed: 3 of 4 nodes connected; missing: shop@10.0.0.12 (timeout).'
-  assertHas(page, summary, 'Nodes connected</dt>', '<h2>Nodes</h2>')
+  assertHas(page, summary, '<h2>Nodes</h2>')
   assert.doesNotMatch(page, /This node|Peers/)
   assertHas(await read(controllerOf({ count: 3, down: [0, 1, 2] })), 'The cluster is not formed.')
+})
+
+test('the header states a fault once, and an event names its node once', async () => {
+  for (const fault of [{ down: [1] }, { apart: [1] }]) {
+    const page = await read(controllerOf({ count: 4, ...fault }))
+    const header = page.slice(page.indexOf('<h1>'), page.indexOf('class="columns"'))
+    assert.equal(header.match(/class="(bad|wait)"/g)?.length, 1)
+    assert.equal(page.match(/3 of 4/g)?.length, 1)
+    const events = page.slice(page.indexOf('Recent events'))
+    assert.match(textOf(events), /ago shop@10\.0\.0\.11 (did not respond|and shop)/)
+    assert.match(textOf(events), /shop@10\.0\.0\.10 node connected/)
+  }
+})
+
+test('the header has no tick while only the survey sees a missing connection', async () => {
+  const view = viewOf({ count: 3 })
+  const report = await view.survey.report()
+  const [own, second, third] = report.nodes.map(({ node }) => node)
+  const nodes = [
+    { node: own, missing: [] },
+    { node: second, missing: [third] },
+    { node: third, missing: [second] },
+  ]
+  const survey = { ...view.survey, report: async () => ({ ...report, missingConnections: 1, nodes }) }
+  assertHas(
+    await read({ ...view, survey }),
+    '"bad">This node is ready: 2 of 2 peers connected, but the mesh has a fault.',
+  )
 })
 
 test('the page counts an address without a member as a node, and shows its cause', async () => {
   const message = 'No <node> was found.'
   const address = { host: '10.0.9.9', code: 'not_registered', message, reach: 'stopped', since: 0 }
   const text = textOf(await read({ ...controllerOf({ count: 3 }), unnamed: [address] }))
-  assert.match(text, /3 of 4 nodes connected; missing: 10\.0\.9\.9 .*Nodes not responding 1 /)
+  assert.match(text, /3 of 4 nodes connected; missing: 10\.0\.9\.9 /)
   assert.match(text, /Addresses without a member 10\.0\.9\.9 No &#60;node&#62; was found/)
 })
 
