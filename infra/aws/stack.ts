@@ -14,7 +14,7 @@ import {
   Runtime,
   SystemLogLevel,
 } from 'aws-cdk-lib/aws-lambda'
-import { LogGroup, RetentionDays } from 'aws-cdk-lib/aws-logs'
+import { FilterPattern, LogGroup, RetentionDays } from 'aws-cdk-lib/aws-logs'
 import { Topic } from 'aws-cdk-lib/aws-sns'
 import { type Deployment, OWN_TABLE } from '../../cli/deploy/index.ts'
 import type { Network } from './network.ts'
@@ -107,6 +107,7 @@ export function createStack(
     alarm(stack, 'Errors', lambda.metricErrors({ period: PERIOD, statistic: 'Sum' }), 1),
     alarm(stack, 'Throttles', lambda.metricThrottles({ period: PERIOD, statistic: 'Sum' }), 1),
     alarm(stack, 'Slow', lambda.metricDuration({ period: PERIOD, statistic: 'p99' }), slowest),
+    ...(network === undefined ? [alarm(stack, 'Degraded', degradedMetric(logGroup, name), 1)] : []),
   ]
   if (alarmTopic !== undefined) {
     const action = new SnsAction(Topic.fromTopicArn(stack, 'AlarmTopic', alarmTopic))
@@ -114,6 +115,18 @@ export function createStack(
   }
   output(stack, 'LogGroup', logGroup.logGroupName)
   return stack
+}
+
+/** Counts the warnings of functions/health/monitor.ts. */
+function degradedMetric(logGroup: LogGroup, stackName: string): Metric {
+  // Lambda puts each of the function's JSON lines into `message`, as a string. Matching its end keeps the path of a
+  // request, which anyone can choose, from raising the alarm.
+  const filter = logGroup.addMetricFilter('Degraded', {
+    filterPattern: FilterPattern.regexValue('$.message', '=', 'type...cluster_degraded..$'),
+    metricNamespace: `rollcall/${stackName}`,
+    metricName: 'Degraded',
+  })
+  return filter.metric({ period: PERIOD, statistic: 'Sum' })
 }
 
 function output(stack: Stack, id: string, value: string): CfnOutput {

@@ -96,3 +96,15 @@ tests:
           - { labels: '{alertname="RollcallFunctionBlind"}', value: 1 }
           - { labels: '{alertname="RollcallFunctionRefuses"}', value: 1 }
           - { labels: '{alertname="RollcallFunctionSourceDown"}', value: 2 }
+  - name: RollcallClusterDegraded fires once for a topology, and not for a deploy
+    interval: 15s
+    input_series:
+      - { series: 'rollcall_function_health{instance="a", topology="web", status="degraded"}', values: "0 1x8 0x8" }
+      - { series: 'rollcall_function_health{instance="b", topology="web", status="degraded"}', values: "0 1x8 0x8" }
+      - { series: 'rollcall_function_health{instance="a", topology="jobs", status="degraded"}', values: "0x18" }
+      - { series: 'rollcall_function_health{instance="a", topology="jobs", status="unknown"}', values: "1x18" }
+    promql_expr_test:
+      - expr: count by (alertname, topology) (ALERTS{alertstate="firing"})
+        eval_time: 90s
+        exp_samples: [{ labels: '{alertname="RollcallClusterDegraded", topology="web"}', value: 1 }]
+      - { expr: "count(ALERTS)", eval_time: 3m, exp_samples: [] }

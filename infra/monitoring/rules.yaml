@@ -110,6 +110,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: source {{ $labels.source }} of {{ $labels.topology }} is failing at the discovery function"
           description: The function serves the source's last response for `stale` (1 hour).
+      - alert: RollcallClusterDegraded
+        # Without a registry, each instance has only some of the reports.
+        expr: max without (instance, status) (rollcall_function_health{status="degraded"}) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The cluster of {{ $labels.topology }} is degraded"
+          description: A node is out, or the cluster is split. rollcall status --url URL names the nodes and the cause.
       - alert: RollcallFunctionRefuses
         expr: >
           sum without (route, status) (rate(rollcall_function_requests_total{route=~".* /v1/.*", status=~"401|403|429|5.."}[5m]))
