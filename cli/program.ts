@@ -14,6 +14,7 @@ Examples:
   rollcall plan                      dry run: show what would be connected or disconnected, and why
   rollcall agent                     run a controller that connects all nodes (or a sidecar for one)
   rollcall status                    show the state of the running agent
+  rollcall status --url URL          ask a discovery function whether the cluster is connected
   rollcall doctor                    find out why a node is not connected
   rollcall look web --json           list the nodes that each source of the topology "web" returns
   rollcall once --state state.json   run one round, for cron
@@ -22,7 +23,7 @@ Examples:
 
 Exit codes:
   0    success
-  1    failure; for once and status, the cluster is not formed
+  1    failure; for once and status, the cluster is not formed (status --url: not connected)
   2    invalid arguments or config
   3    look: every source responded, but none lists a node
   130  interrupted by Ctrl-C`
@@ -135,7 +136,10 @@ function createProgram(exit: (code: number) => void): Command {
     .option(...state)
     .option(...json)
   command('doctor', 'check the config, the agent, the sources and the nodes; changes nothing').option(...json)
-  command('status', 'print the nodes, sources and recent events of the running agent')
+  command('status', 'print the state of the running agent, or the health of a discovery function')
+    .addOption(
+      new Option('--url <url>', 'ask this discovery function, with the token in ROLLCALL_TOKEN').conflicts('mesh'),
+    )
     .option('--mesh', 'print the missing connections between all nodes')
     .option(...json)
   command('events', 'stream the events of the running agent until Ctrl-C').option(

@@ -43,5 +43,5 @@ function startupText(url: string, topologies: readonly string[], wantsToken: boo
   const curl = wantsToken ? 'curl -H "Authorization: Bearer $ROLLCALL_TOKEN"' : 'curl'
   const members = topologies.slice(0, 3).map((topology) => `/v1/topologies/${encodeURIComponent(topology)}/members`)
   const lines = ['/v1/topologies', ...members].map((path) => `  ${curl} ${url}${path}\n`)
-  return `rollcall listens on ${url}. Try:\n${lines.join('')}`
+  return `rollcall listens on ${url}. Try:\n${lines.join('')}  rollcall status --url ${url}\n`
 }

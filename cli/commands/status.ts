@@ -24,6 +24,7 @@ import { printJson, printLines, writeStdout } from '../shared/print.ts'
 import { readReport, readStatus, requestReport } from '../shared/running-agent.ts'
 import { printableJson } from '../../core/common/excerpt.ts'
 import { describeMesh } from './describe-mesh.ts'
+import { functionStatus } from './function-status.ts'
 
 // Together with the sources, these fit on one screen. `--json` has everything.
 const MAX_CONNECTED = 5
@@ -37,7 +38,8 @@ const OUT_OF_DATE = 'The rest is the last known state, and may be out of date.'
  * Prints the status of the running agent, or with `mesh` the connections between all members. Returns 1 unless the agent is healthy (see
  * agent/state/verdicts.ts), or with `mesh` unless every expected member responded and has all its connections.
  */
-export async function status(options: CommonOptions & { mesh?: boolean }): Promise<number> {
+export async function status(options: CommonOptions & { mesh?: boolean; url?: string }): Promise<number> {
+  if (options.url !== undefined) return await functionStatus(options.url, options)
   const config = await loadControlConfig(options)
   const location = { config, file: options.config }
   if (options.mesh) {

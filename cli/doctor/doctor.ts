@@ -4,15 +4,18 @@
 import { styleText } from 'node:util'
 import { type Config, isController, controllerOf } from '../../core/config/config.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
+import { readRawConfig } from '../../agent/config/read.ts'
 import { securityWarningsOf } from '../../agent/config/security-warnings.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import { unnamedIn } from '../../agent/state/facts.ts'
 import { findControl } from '../shared/find-control.ts'
+import { isFunctionConfig } from '../shared/function-config.ts'
 import { type CommonOptions, loadNodeConfig } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
 import { readStatus } from '../shared/running-agent.ts'
 import { checkAgent } from './agent.ts'
 import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
+import { checkFunction } from './function.ts'
 import { checkListedNodes } from './listed-nodes.ts'
 import { checkNode } from './node.ts'
 import { checkPeers } from './peers.ts'
@@ -51,6 +54,8 @@ export async function* runChecks(
 ): AsyncGenerator<CheckGroup> {
   let opened: Awaited<ReturnType<typeof loadNodeConfig>>
   try {
+    const raw = await readRawConfig(options.config)
+    if (isFunctionConfig(raw, process.env)) return yield* checkFunction(raw, options)
     opened = await loadNodeConfig({ logLevel: 'silent', ...options })
   } catch (error) {
     yield { group: 'config', results: [failed(error)] }

@@ -48,7 +48,8 @@ export function describeSources(topologies: Record<string, PlanTopology>, decide
   ])
 }
 
-function describeObservation(topology: string, observation: Observation): CheckResult[] {
+/** Says whether one source has responded, and what it lists. */
+export function describeObservation(topology: string, observation: Observation): CheckResult[] {
   const about = `${topology}/${observation.source}`
   if (observation.outcome === 'failed') return [failedWith(observation.error, about)]
   const upstream = upstreamErrorOf(observation)

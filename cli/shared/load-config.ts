@@ -4,9 +4,10 @@ import { configError } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
-import { readConfig, readConfigForControl } from '../../agent/config/read.ts'
+import { readConfig, readConfigForControl, readRawConfig } from '../../agent/config/read.ts'
 import { createLog } from '../../agent/run/log.ts'
 import { requireSelf } from '../../agent/config/node-name.ts'
+import { ASK_THE_FUNCTION, isFunctionConfig } from './function-config.ts'
 
 /** The options of every command that reads the config. */
 export interface CommonOptions {
@@ -48,6 +49,10 @@ export async function loadNodeConfig(
 
 /** Reads only what is needed to find the running agent. It needs no secret. */
 export async function loadControlConfig(options: CommonOptions): Promise<Config> {
+  if (isFunctionConfig(await readRawConfig(options.config), process.env)) {
+    const fact = `${options.config} has no distribution, so it configures a discovery function, which has no agent.`
+    throw new RollcallError('config', `${fact} ${ASK_THE_FUNCTION}`)
+  }
   return (await loadNodeConfig(options, readConfigForControl)).config
 }
 

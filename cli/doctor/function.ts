@@ -1,0 +1,69 @@
+// The checks of doctor beside the config of a discovery function. It has no node and no cookie, so only the config and
+// the sources can be checked from here.
+import { fieldsOf } from '../../agent/config/yaml.ts'
+import { functionWarnings } from '../config/function-warnings.ts'
+import { ASK_THE_FUNCTION } from '../shared/function-config.ts'
+import { type CommonOptions, loadConfig } from '../shared/load-config.ts'
+import { queryTopologies } from '../shared/query-sources.ts'
+import { attempt, type CheckResult, failed, passed, warned } from './check.ts'
+import { describeObservation } from './sources.ts'
+
+interface FunctionChecks {
+  readonly group: 'config' | 'sources' | 'nodes'
+  readonly results: readonly CheckResult[]
+}
+
+const NODES: FunctionChecks = {
+  group: 'nodes',
+  results: [
+    warned(`The nodes were not checked, because only the running function has their reports. ${ASK_THE_FUNCTION}`),
+  ],
+}
+
+/** Runs the checks, and yields each group when it is done. `raw` is the content of the config file. */
+export async function* checkFunction(raw: unknown, options: CommonOptions): AsyncGenerator<FunctionChecks> {
+  const { config: file } = options
+  const names = Array.from(JSON.stringify(raw).matchAll(/\$\{(\w+)\}/g), ([, name = '']) => name)
+  const unset = [...new Set(names)].filter((name) => process.env[name] === undefined)
+  const recognized = `${file} has no distribution, so it is the config of a discovery function`
+  // A deployed function has its own environment.
+  if (unset.length > 0) {
+    const { topologies, auth, cors, log } = fieldsOf(raw)
+    const warnings = functionWarnings({ topologies, auth, cors, log }, raw, file)
+    yield {
+      group: 'config',
+      results: [passed(recognized), ...warnings.map(({ code, message }) => warned(message, code))],
+    }
+    yield {
+      group: 'sources',
+      results: [warned(`The sources were not queried. To query them, set ${unset.join(', ')}.`)],
+    }
+    yield NODES
+    return
+  }
+  let opened: Awaited<ReturnType<typeof loadConfig>>
+  try {
+    opened = await loadConfig({ logLevel: 'silent', ...options })
+  } catch (error) {
+    yield { group: 'config', results: [failed(error)] }
+    return
+  }
+  const { warnings = [] } = opened.config
+  yield {
+    group: 'config',
+    results: [passed(recognized), ...warnings.map(({ code, message }) => warned(message, code))],
+  }
+  const results = await attempt(() => checkSources(opened))
+  if (results.length > 0) yield { group: 'sources', results }
+  yield NODES
+}
+
+/** Skips the registries, whose store belongs to the running function. */
+async function checkSources({ config, log }: Awaited<ReturnType<typeof loadConfig>>): Promise<CheckResult[]> {
+  const topologies = Object.entries(config.topologies).map(([name, topology]) => {
+    return [name, { ...topology, sources: topology.sources.filter(({ kind }) => kind !== 'registry') }] as const
+  })
+  return Object.entries(await queryTopologies(topologies, { config, log })).flatMap(([name, { observations }]) =>
+    observations.flatMap((observation) => describeObservation(name, observation)),
+  )
+}

@@ -1,0 +1,20 @@
+// Recognizes the config of a discovery function, for the commands that otherwise expect that of an agent.
+import { findSelf } from '../../agent/config/node-name.ts'
+import { fieldsOf } from '../../agent/config/yaml.ts'
+import { functionSourceSchemas } from '../../core/config/function-config.ts'
+import { awsSources } from '../../core/sources/aws-sources.ts'
+
+/** What to do instead of a command that needs an agent. */
+export const ASK_THE_FUNCTION = 'To see whether its cluster is connected, run rollcall status --url URL.'
+
+// `rollcall serve` can also query PostgreSQL.
+const KINDS = new Set([...Object.keys(functionSourceSchemas), ...Object.keys(awsSources), 'postgres'])
+
+/** Whether nothing in a config file or in the environment describes an agent, and a function can query all sources. */
+export function isFunctionConfig(raw: unknown, env: NodeJS.ProcessEnv): boolean {
+  const { node, distribution, agent, topologies } = fieldsOf(raw)
+  if ((node ?? distribution ?? agent) !== undefined || topologies === undefined) return false
+  const sources = Object.values(fieldsOf(topologies)).flatMap((topology) => fieldsOf(topology)['sources'])
+  const kinds = sources.flatMap((source) => Object.keys(fieldsOf(source)))
+  return kinds.every((kind) => KINDS.has(kind)) && findSelf({}, env) === undefined
+}
