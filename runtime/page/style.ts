@@ -85,7 +85,8 @@ h1 + #search { max-width: 420px; margin: 16px 0 0; }
 ::placeholder { color: var(--soft); }
 code, pre { font: 13px/1.6 ui-monospace, monospace; }
 pre { margin: 8px 0; padding: 12px; border-radius: 6px; background: var(--page); white-space: pre-wrap; user-select: all; }
-.members > li { display: grid; grid-template-columns: minmax(0, 1fr) auto; column-gap: 16px; }
+.verdict { font-size: 17px; }
+.members > li { display: grid; column-gap: 16px; }
 .members b { font-weight: 500; }
 .members span { color: var(--soft); }
 .members p { grid-column: 1 / -1; }
@@ -134,7 +135,7 @@ form h1 { font-size: 20px; }
 @media (min-width: 560px) { .ring { grid-template-columns: minmax(0, 5fr) minmax(0, 4fr); } }
 @media (min-width: 900px) {
   .columns { grid-template-columns: minmax(0, 7fr) minmax(0, 5fr); }
-  .members > li { grid-template-columns: minmax(0, 1fr) 150px minmax(0, 2fr); }
-  .members p { grid-column: auto; }
+  .members > li { grid-template-columns: minmax(0, 1fr) minmax(0, 2fr); }
+  .members p { grid-column: 2; }
 }
 `

@@ -1,0 +1,62 @@
+// The health of a topology on the function's status page: the verdict, and the picture of the mesh.
+import type { HealthDocument } from '../../core/api/documents.ts'
+import { MAX_DETAILED_MEMBERS } from '../../core/health/health.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { type Html, html } from '../../runtime/page/html.ts'
+import { drawMatrix } from '../../runtime/page/matrix.ts'
+import type { MeshPicture } from '../../runtime/page/mesh-picture.ts'
+import { drawRing, MAX_RING } from '../../runtime/page/ring.ts'
+
+/** The style of each status. */
+export const KINDS = { connected: 'ok', degraded: 'bad', unknown: 'wait', leaving: 'soft' }
+
+const MAX_REASONS = 10
+
+/** The verdict, and below it the reasons that it does not state. */
+export function describeVerdict({ status, message, reasons }: HealthDocument): Html {
+  const others = reasons.slice(1, MAX_REASONS).map((reason) => html`<li>${reason.message}</li>`)
+  return html`<p class="verdict ${KINDS[status]}">${message}</p>${others.length > 0 && html`<ul class="causes">${others}</ul>`}`
+}
+
+/** Draws the mesh. Undefined if there is nothing to draw, or if the reports cannot tell which connections exist. */
+export function drawHealth(health: HealthDocument): Html | undefined {
+  const members = health.members.filter(({ status }) => status !== 'leaving')
+  const isKnown = members.some(({ report }) => report?.missing)
+  if (!isKnown || members.length < 2 || members.length > MAX_DETAILED_MEMBERS || health.mesh !== 'full')
+    return undefined
+  const picture = pictureOf({ ...health, members })
+  return members.length <= MAX_RING ? drawRing(picture, []) : drawMatrix(picture)
+}
+
+function pictureOf({ members, reasons }: HealthDocument): MeshPicture {
+  const names = members.map(({ node }) => node)
+  const all = new Set(names)
+  const alone = new Set(reasons.flatMap(({ code, nodes }) => (code === 'node_out' ? nodes : [])))
+  const sides = reasons.find(({ code }) => code === 'split')?.sides ?? []
+  // A report names only a few of its missing peers. The reasons have the rest.
+  const missing = new Map<NodeName, ReadonlySet<NodeName>>(names.map((node) => [node, alone.has(node) ? all : alone]))
+  const labels = new Map([...alone].map((node) => [node, 'out']))
+  for (const [index, side] of sides.entries()) {
+    const apart = new Set([...alone, ...sides.filter((other) => other !== side).flat()])
+    for (const node of side) {
+      missing.set(node, apart)
+      labels.set(node, `side ${index + 1}`)
+    }
+  }
+
+  function addMissing(node: NodeName, peer: NodeName): void {
+    const known = missing.get(node)
+    if (known !== undefined && all.has(peer) && !known.has(peer)) missing.set(node, new Set(known).add(peer))
+  }
+
+  for (const { node, report } of members) {
+    for (const peer of report?.missing ?? []) {
+      addMissing(node, peer.node)
+      addMissing(peer.node, node)
+    }
+  }
+  const isUnknown = ({ status, report }: HealthDocument['members'][number]) =>
+    status === 'unknown' || report?.missing === undefined || report.expected < names.length - 1
+  const unknown = new Set(members.filter(isUnknown).map(({ node }) => node))
+  return { missing, alone, unknown, labelOf: (node) => labels.get(node) }
+}

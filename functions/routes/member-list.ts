@@ -1,0 +1,49 @@
+// The members of a topology on the function's status page, each with its last report.
+import type { HealthDocument, MembersDocument } from '../../core/api/documents.ts'
+import { listNames } from '../../core/common/excerpt.ts'
+import { describeDuration } from '../../core/schema/duration.ts'
+import { type Html, html } from '../../runtime/page/html.ts'
+import { matcherOf } from '../../runtime/page/search.ts'
+import { KINDS } from './health-section.ts'
+
+type MemberHealth = HealthDocument['members'][number]
+type Row = MembersDocument['members'][number] & { readonly health: MemberHealth | undefined }
+
+// The page reloads every 5 s, so it must stay small. The search finds the other members.
+const MAX_MEMBERS = 100
+// What needs an operator comes first.
+const ORDER = ['degraded', 'unknown', 'leaving', 'connected']
+
+/** Lists the members whose name, status, version or meta has the words of `search`. */
+export function listMembers({ members }: MembersDocument, health: HealthDocument | undefined, search: string): Html {
+  const matches = matcherOf(search)
+  const byNode = new Map(health?.members.map((each) => [each.node, each]))
+  const rankOf = (row: Row) => ORDER.indexOf(row.health?.status ?? 'unknown')
+  const found = members
+    .map((member): Row => ({ ...member, health: byNode.get(member.node) }))
+    .filter((row) => matches([row.node, row.status, row.health?.status, row.health?.report?.version, ...pairsOf(row)]))
+    .sort((a, b) => rankOf(a) - rankOf(b))
+  const title = search ? 'Found' : 'Members'
+  return html`<details data-key="${title}" open><summary>${title} <span class="count">${found.length}</span></summary>
+<ul class="rows members">${found.slice(0, MAX_MEMBERS).map(describeMember)}</ul>${found.length > MAX_MEMBERS && html`<p>and ${found.length - MAX_MEMBERS} more: search for them</p>`}</details>`
+}
+
+function pairsOf({ meta = {} }: Row): string[] {
+  return Object.entries(meta).map((pair) => pair.join('='))
+}
+
+function describeMember(row: Row): Html {
+  const { node, status, since, health } = row
+  const { report } = health ?? {}
+  const facts = [
+    report && `${report.connected} of ${report.expected} peers`,
+    report ? `reported ${describeDuration(report.ageMs)} ago` : 'no report',
+    report && `version ${report.version}`,
+    since !== undefined && `listed for ${describeDuration(Date.now() - since)}`,
+  ]
+  // The other members miss only what the verdict names.
+  const missing = health?.status === 'connected' ? [] : (report?.missing ?? [])
+  const peers = missing.map((peer) => (peer.code ? `${peer.node} (${peer.code})` : peer.node))
+  const meta = pairsOf(row).map((pair) => html`<code>${pair}</code> `)
+  return html`<li data-key="${node}"><b class="${KINDS[health?.status ?? 'unknown']}">${node}${status === 'leaving' && ' (leaving)'}</b><span>${facts.filter(Boolean).join(', ')}</span>${peers.length > 0 && html`<p>Missing: ${listNames(peers, 600)}</p>`}${meta.length > 0 && html`<p>${meta}</p>`}</li>`
+}
