@@ -44,11 +44,12 @@ export const registrationSchema = z.object({
   report: z.optional(z.unknown()),
 })
 
+// Without its report. Enough for an id, an address and some labels, and a client can still read a list of 10,000.
+const MAX_REGISTRATION_BYTES = 4_096
 const BODY = {
   shape: '{ id, ttlMs?, status?, address?, meta?, report? }',
   maxBytes: MAX_BODY_BYTES,
-  // Enough for an id, an address and some labels. A client can still read a list of 10,000 members of this size.
-  without: { key: 'report', maxBytes: 4_096 },
+  without: { key: 'report', maxBytes: MAX_REGISTRATION_BYTES },
   schema: registrationSchema,
 }
 

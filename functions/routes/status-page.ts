@@ -28,10 +28,11 @@ export const statusPage: ExportedRoute = async (caches, { request, authorization
 
   async function describeTopology({ topology }: { topology: string }): Promise<Html> {
     const path = `/v1/topologies/${encodeURIComponent(topology)}`
-    const members = await get(`${path}/members?times=true`)
+    // Each may wait for the sources.
+    const [members, judged] = await Promise.all([get(`${path}/members?times=true`), get(`${path}/health`)])
     const body = (await members.json()) as MembersDocument & { detail: string }
     if (!members.ok) return describeProblem(topology, body)
-    const health = await readHealth(await get(`${path}/health`))
+    const health = await readHealth(judged)
     isDegraded ||= health?.status === 'degraded'
     const hasRegistry = caches.some(
       (cache) => cache.topology === topology && cache.config.sources.some(({ kind }) => kind === 'registry'),
