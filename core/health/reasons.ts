@@ -33,7 +33,6 @@ const CAUSES = new Map([
   ['pair_apart', 'two nodes cannot reach each other'],
   ['connect_failed', 'check the cookie and the distribution port'],
 ])
-const MAX_SIDES = 3
 
 /** Describes the faults of a cluster. Nodes that are out with the same error share a reason. */
 export function describeFaults({ out, sides, across, pairs }: Faults): HealthReason[] {
@@ -52,15 +51,19 @@ export function describeFaults({ out, sides, across, pairs }: Faults): HealthRea
 }
 
 function describeSplit(sides: Faults['sides']): HealthReason {
-  const named = sides.slice(0, MAX_SIDES).map((nodes) => `${nodes.length} (${listNames(nodes)})`)
-  const rest = sides.length > MAX_SIDES ? [`${sides.length - MAX_SIDES} more sides`] : []
-  const message = `The members are split into ${[...named, ...rest].join(' and ')}`
-  return { code: 'split', message, nodes: sides.slice(1).flat(), sides }
+  const nodes = sides.slice(1).flat()
+  const sizes = sides.length > 2 ? `${sides.length} sides` : `${sides[0]?.length} and ${nodes.length} members`
+  return {
+    code: 'split',
+    message: `The cluster is split into ${sizes}, with ${listNames(nodes)} cut off`,
+    nodes,
+    sides,
+  }
 }
 
 function describePairs(gaps: readonly Gap[]): HealthReason {
   const pairs = [...new Set(gaps.map(({ from, to }) => [from, to].sort().join(' and ')))]
-  const others = pairs.length > 1 ? `, like ${pairs.length - 1} more of the pairs` : ''
+  const others = pairs.length > 1 ? ` (one of ${pairs.length} such pairs)` : ''
   const nodes = [...new Set(gaps.flatMap(({ from, to }) => [from, to]))]
   return { code: 'pair_apart', message: `${pairs[0]} are not connected to each other${others}`, nodes }
 }

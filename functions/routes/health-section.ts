@@ -7,6 +7,9 @@ import { drawMatrix } from '../../runtime/page/matrix.ts'
 import type { MeshPicture } from '../../runtime/page/mesh-picture.ts'
 import { drawRing, MAX_RING } from '../../runtime/page/ring.ts'
 
+/** One member in the health document. */
+export type MemberHealth = HealthDocument['members'][number]
+
 /** The style of each status. */
 export const KINDS = { connected: 'ok', degraded: 'bad', unknown: 'wait', leaving: 'soft' }
 
@@ -55,8 +58,11 @@ function pictureOf({ members, reasons }: HealthDocument): MeshPicture {
       addMissing(peer.node, node)
     }
   }
-  const isUnknown = ({ status, report }: HealthDocument['members'][number]) =>
+  const isUnknown = ({ status, report }: MemberHealth) =>
     status === 'unknown' || report?.missing === undefined || report.expected < names.length - 1
   const unknown = new Set(members.filter(isUnknown).map(({ node }) => node))
-  return { missing, alone, unknown, labelOf: (node) => labels.get(node) }
+  const isTruncated = ({ report }: MemberHealth) =>
+    report !== undefined && report.connected + (report.missing?.length ?? 0) < report.expected
+  const truncated = new Set(members.filter(isTruncated).map(({ node }) => node))
+  return { missing, alone, unknown, truncated, labelOf: (node) => labels.get(node) }
 }

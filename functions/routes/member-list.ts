@@ -1,16 +1,15 @@
 // The members of a topology on the function's status page, each with its last report.
 import type { HealthDocument, MembersDocument } from '../../core/api/documents.ts'
-import { listNames } from '../../core/common/excerpt.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { type Html, html } from '../../runtime/page/html.ts'
 import { matcherOf } from '../../runtime/page/search.ts'
-import { KINDS } from './health-section.ts'
+import { KINDS, type MemberHealth } from './health-section.ts'
 
-type MemberHealth = HealthDocument['members'][number]
 type Row = MembersDocument['members'][number] & { readonly health: MemberHealth | undefined }
 
 // The page reloads every 5 s, so it must stay small. The search finds the other members.
 const MAX_MEMBERS = 100
+const MAX_PEERS = 3
 // What needs an operator comes first.
 const ORDER = ['degraded', 'unknown', 'leaving', 'connected']
 
@@ -41,9 +40,15 @@ function describeMember(row: Row): Html {
     report && `version ${report.version}`,
     since !== undefined && `listed for ${describeDuration(Date.now() - since)}`,
   ]
-  // The other members miss only what the verdict names.
-  const missing = health?.status === 'connected' ? [] : (report?.missing ?? [])
-  const peers = missing.map((peer) => (peer.code ? `${peer.node} (${peer.code})` : peer.node))
   const meta = pairsOf(row).map((pair) => html`<code>${pair}</code> `)
-  return html`<li data-key="${node}"><b class="${KINDS[health?.status ?? 'unknown']}">${node}${status === 'leaving' && ' (leaving)'}</b><span>${facts.filter(Boolean).join(', ')}</span>${peers.length > 0 && html`<p>Missing: ${listNames(peers, 600)}</p>`}${meta.length > 0 && html`<p>${meta}</p>`}</li>`
+  return html`<li data-key="${node}"><b class="${KINDS[health?.status ?? 'unknown']}">${node}${status === 'leaving' && ' (leaving)'}</b><span>${facts.filter(Boolean).join(', ')}</span>${describeMissing(health)}${meta.length > 0 && html`<p>${meta}</p>`}</li>`
+}
+
+/** A connected member misses only the nodes that the verdict names. */
+function describeMissing(health: MemberHealth | undefined): Html | undefined {
+  const { connected = 0, expected = 0, missing = [] } = health?.report ?? {}
+  if (missing.length === 0 || health?.status === 'connected') return undefined
+  const named = missing.slice(0, MAX_PEERS).map(({ node, code }) => (code ? `${node} (${code})` : node))
+  const more = expected - connected - named.length
+  return html`<p>Missing: ${named.join(', ')}${more > 0 && ` and ${more} more`}</p>`
 }

@@ -1,14 +1,16 @@
 // The adjacency matrix of a mesh that is too large for a ring. Each row is one small SVG, with runs of cells merged into one rectangle.
 import type { NodeName } from '../../core/model/node-name.ts'
 import { describeCount, type Html, html } from './html.ts'
-import type { MeshPicture } from './mesh-picture.ts'
+import { type MeshPicture, unknownPeersIn } from './mesh-picture.ts'
 
 // Above this, nodes with the same connections share a row.
 const MAX_ROWS = 50
 const MAX_GROUPS = 25
 
 /** Draws which nodes are connected to each other, with a column for each member. */
-export function drawMatrix({ missing, alone, unknown: unasked, labelOf }: MeshPicture): Html {
+export function drawMatrix(picture: MeshPicture): Html {
+  const { missing, alone, unknown, labelOf } = picture
+  const unknownPeersOf = unknownPeersIn(picture)
   const names = [...missing.keys()]
   const columnOf = new Map(names.map((node, index) => [node, index]))
   const isDense = names.length > MAX_ROWS
@@ -20,7 +22,7 @@ export function drawMatrix({ missing, alone, unknown: unasked, labelOf }: MeshPi
     return path
   }
   const kindOf = (node: NodeName) =>
-    alone.has(node) ? 'alone' : `${labelOf(node)}${unasked.has(node)}${cells(missing.get(node))}`
+    alone.has(node) ? 'alone' : `${labelOf(node)}${unknownPeersOf(node).size}${cells(missing.get(node))}`
   const groups = isDense
     ? [...Map.groupBy(names, kindOf).values()].toSorted((one, other) => other.length - one.length)
     : names.map((node) => [node])
@@ -29,8 +31,7 @@ export function drawMatrix({ missing, alone, unknown: unasked, labelOf }: MeshPi
   function drawRow([node = '', ...others]: readonly NodeName[]): Html {
     const text = labelOf(node)
     const paths = {
-      // Whether two nodes without a list are connected to each other is not known.
-      unknown: cells(unasked.has(node) ? unasked : []),
+      unknown: cells(unknownPeersOf(node)),
       missing: cells(missing.get(node)),
       own: cells(isDense ? [] : [node]),
     }
@@ -47,7 +48,7 @@ export function drawMatrix({ missing, alone, unknown: unasked, labelOf }: MeshPi
   // A drawing can use the pattern of another one in the page.
   return html`<svg class="cells" aria-hidden="true"><pattern id="cell" width="1" height="1" patternUnits="userSpaceOnUse"><path d="M.88 0H1v1H.88z"/></pattern></svg>
 <ol class="matrix${isDense && ' dense'}">${shown.map(drawRow)}</ol>
-<p class="key soft">${isDense ? 'A column for each member, a row for those with the same connections:' : 'A row and a column for each member:'} <span>connected</span> <span class="missing">missing</span>${unasked.size > 0 && html` <span class="unknown">unknown</span>`}</p>
+<p class="key soft">${isDense ? 'A column for each member, a row for those with the same connections:' : 'A row and a column for each member:'} <span>connected</span> <span class="missing">missing</span>${unknown.size > 0 && html` <span class="unknown">unknown</span>`}</p>
 ${more > 0 && html`<p class="soft">Use the search for the ${describeCount(more, 'member')} without a row.</p>`}`
 }
 

@@ -8,8 +8,16 @@ export interface MeshPicture {
   readonly missing: ReadonlyMap<NodeName, ReadonlySet<NodeName>>
   /** The members that have not listed their connections. Nothing is known about a pair of them. */
   readonly unknown: ReadonlySet<NodeName>
+  /** The members that have listed only some of their missing peers. They may also miss each one in `unknown`. */
+  readonly truncated?: ReadonlySet<NodeName>
   /** The members that are connected to no other. */
   readonly alone: ReadonlySet<NodeName>
   /** A member's fault in a word or two. */
   readonly labelOf: (node: NodeName) => string | undefined
+}
+
+/** Returns, for a member, the members with which its connection is unknown unless it is missing. */
+export function unknownPeersIn({ unknown, truncated }: MeshPicture): (node: NodeName) => ReadonlySet<NodeName> {
+  const [both, none] = [new Set([...unknown, ...(truncated ?? [])]), new Set<NodeName>()]
+  return (node) => (unknown.has(node) ? both : truncated?.has(node) ? unknown : none)
 }

@@ -1,5 +1,5 @@
 import { type Html, html } from './html.ts'
-import type { MeshPicture } from './mesh-picture.ts'
+import { type MeshPicture, unknownPeersIn } from './mesh-picture.ts'
 
 /** In a ring of more nodes, the lines can no longer be told apart. */
 export const MAX_RING = 12
@@ -7,7 +7,9 @@ export const MAX_RING = 12
 const [CENTRE, RADIUS, CIRCLE] = [160, 141, 17]
 
 /** Draws the members in a ring, beside a list that has each one's name and note. */
-export function drawRing({ missing, unknown }: MeshPicture, notes: readonly Html[]): Html {
+export function drawRing(picture: MeshPicture, notes: readonly Html[]): Html {
+  const { missing, unknown } = picture
+  const unknownPeersOf = unknownPeersIn(picture)
   const nodes = [...missing.keys()]
   const points = nodes.map((_, index) => {
     const angle = (2 * Math.PI * index) / nodes.length - Math.PI / 2
@@ -16,7 +18,7 @@ export function drawRing({ missing, unknown }: MeshPicture, notes: readonly Html
   const lines = { there: '', unknown: '', missing: '' }
   nodes.forEach((node, from) => {
     for (const [to, other] of nodes.entries()) {
-      const isUnknown = unknown.has(node) && unknown.has(other)
+      const isUnknown = unknownPeersOf(node).has(other)
       const kind = missing.get(node)?.has(other) ? 'missing' : isUnknown ? 'unknown' : 'there'
       if (to > from) lines[kind] += `M${points[from]?.join()}L${points[to]?.join()}`
     }
