@@ -55,7 +55,10 @@ export async function* runChecks(
   let opened: Awaited<ReturnType<typeof loadNodeConfig>>
   try {
     const raw = await readRawConfig(options.config)
-    if (isFunctionConfig(raw, process.env)) return yield* checkFunction(raw, options)
+    if (isFunctionConfig(raw, process.env)) {
+      yield* checkFunction(raw, options)
+      return
+    }
     opened = await loadNodeConfig({ logLevel: 'silent', ...options })
   } catch (error) {
     yield { group: 'config', results: [failed(error)] }

@@ -213,7 +213,8 @@ export function createClient(options: ClientOptions): Client {
 
 /** Shortens the report until the body fits. Otherwise an older function would refuse the whole registration. */
 function registrationBody({ report, ...rest }: Omit<Registration, 'node'>): string {
-  for (let count = Math.min(report?.missing?.length ?? 0, MAX_MISSING); report !== undefined && count >= 0; count--) {
+  if (report === undefined) return JSON.stringify(rest)
+  for (let count = Math.min(report.missing?.length ?? 0, MAX_MISSING); count >= 0; count--) {
     const body = JSON.stringify({ ...rest, report: { ...report, missing: report.missing?.slice(0, count) } })
     if (new TextEncoder().encode(body).length <= MAX_REGISTRATION_BYTES) return body
   }

@@ -12,23 +12,27 @@ export interface HealthMonitor {
   of(cache: TopologyCache): Health
   /** Keeps the `report` of a plan request, if it has a valid one. */
   keep(cache: TopologyCache, node: NodeName, report: unknown): void
-  /** Logs a warning once a minute while the cluster is degraded, for a host whose metrics cannot be scraped. */
-  warnIfDegraded(cache: TopologyCache): void
+  /** Derives the health every few seconds at most, so that a warning needs no reader. */
+  check(cache: TopologyCache): void
 }
 
 interface MonitorOptions {
   readonly leaseReportOf: (cache: TopologyCache, node: NodeName) => KeptReport | undefined
   readonly now: () => number
   readonly log: Log
+  /** Whether to log a warning once a minute while a cluster is degraded, for a host that cannot be scraped. */
+  readonly warns: boolean | undefined
 }
 
 const CHECK_INTERVAL_MS = 10_000
 const WARNING_INTERVAL_MS = 60_000
 
 /** Creates the monitor of one app. */
-export function createHealthMonitor({ leaseReportOf, now, log }: MonitorOptions): HealthMonitor {
+export function createHealthMonitor({ leaseReportOf, now, log, warns }: MonitorOptions): HealthMonitor {
   const planReports = new Map<TopologyCache, PlanReports>()
-  const pauses = new Map<TopologyCache, { at: number; ms: number }>()
+  const checkedAt = new Map<TopologyCache, number>()
+  const warnedAt = new Map<TopologyCache, number>()
+  const isWithin = (ms: number, at = -Infinity) => Math.abs(now() - at) < ms
 
   /** A query starts only for a request that needs the members, and a frozen one may not have ended since. */
   function isOutdated(source: CachedSource, { config }: TopologyCache): boolean {
@@ -36,7 +40,26 @@ export function createHealthMonitor({ leaseReportOf, now, log }: MonitorOptions)
     return last !== undefined && last.outcome !== 'failed' && now() - last.at > config.intervalMs + source.limitMs
   }
 
+  function isCurrent(cache: TopologyCache): boolean {
+    return cache.sources.every((source) => source.last() !== undefined && !isOutdated(source, cache))
+  }
+
   function of(cache: TopologyCache): Health {
+    const health = derive(cache)
+    if (
+      warns &&
+      health.status === 'degraded' &&
+      isCurrent(cache) &&
+      !isWithin(WARNING_INTERVAL_MS, warnedAt.get(cache))
+    ) {
+      warnedAt.set(cache, now())
+      // The alarm in infra/aws/stack.ts matches the end of this line, so `type` comes last.
+      log.warn({ topology: cache.topology, type: 'cluster_degraded' }, `cluster degraded: ${health.message}`)
+    }
+    return health
+  }
+
+  function derive(cache: TopologyCache): Health {
     const snapshot = cache.snapshot()
     const outcomes = cache.sources.map((source) => (isOutdated(source, cache) ? 'partial' : source.last()?.outcome))
     const [outcome = 'complete', ...others] = new Set(outcomes.map((each) => each ?? 'failed'))
@@ -61,16 +84,10 @@ export function createHealthMonitor({ leaseReportOf, now, log }: MonitorOptions)
       reports.keep(node, report, { members: cache.snapshot()?.members ?? [], now: now() })
     },
 
-    warnIfDegraded(cache) {
-      const pause = pauses.get(cache)
-      const at = now()
-      if (pause !== undefined && Math.abs(at - pause.at) < pause.ms) return
-      if (cache.sources.some((source) => source.last() === undefined || isOutdated(source, cache))) return
-      const { status, message } = of(cache)
-      const isDegraded = status === 'degraded'
-      pauses.set(cache, { at, ms: isDegraded ? WARNING_INTERVAL_MS : CHECK_INTERVAL_MS })
-      // The alarm in infra/aws/stack.ts matches the end of this line, so `type` comes last.
-      if (isDegraded) log.warn({ topology: cache.topology, type: 'cluster_degraded' }, `cluster degraded: ${message}`)
+    check(cache) {
+      if (isWithin(CHECK_INTERVAL_MS, checkedAt.get(cache)) || !isCurrent(cache)) return
+      checkedAt.set(cache, now())
+      of(cache)
     },
   }
 }

@@ -33,6 +33,7 @@ const leaseSchema = z.object({
   left: z.optional(z.literal(true)),
   by: z.optional(z.string()),
   // A report that this version cannot read must not cost the node its lease.
+  // oxlint-disable-next-line promise/valid-params -- zod's catch
   report: z.catch(z.optional(storedReportSchema), undefined),
 })
 
