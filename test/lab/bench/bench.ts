@@ -8,6 +8,7 @@ import { clientRestFigures } from './client-rest.ts'
 import { coldFigures, edgeFigures } from './edge.ts'
 import { type Figure, isMet, type Skipped } from './figure.ts'
 import { fleetFigures } from './fleet.ts'
+import { healthFigures } from './health.ts'
 import { httpFigures } from './http.ts'
 import { joinFigures } from './joins.ts'
 import { memberFigures } from './member.ts'
@@ -20,6 +21,7 @@ import { startFigures } from './start.ts'
 
 const parts: Record<string, (place: Place) => Promise<readonly (Figure | Skipped)[]>> = {
   plan: planFigures,
+  health: healthFigures,
   member: memberFigures,
   http: httpFigures,
   lambda: coldFigures,

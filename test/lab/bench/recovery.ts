@@ -93,7 +93,7 @@ async function measure({ scenario, setup }: Cell, cluster: Cluster): Promise<Sam
   }
 
   const unchecked = Object.fromEntries(Object.keys(checks).map((name) => [name, async () => {}])) as unknown as Checks
-  await scenario.run(cluster, { ...unchecked, recovery }, setup)
+  await scenario.run(cluster, { ...unchecked, recovery, neverDegraded: (change) => change() }, setup)
   return { ...sample, lost: cluster.healthyLosses().length }
 }
 

@@ -21,6 +21,8 @@ const raw = {
 const plan = { method: 'POST', path: '/v1/topologies/web/plan', headers: agents }
 const member = '/v1/topologies/shop/members/app@10.0.0.1'
 const lease = { id: 'x', ttlMs: 30_000, status: 'up', address: { host: 'h', port: 1 }, meta: { zone: 'a' } }
+const missing = [{ node: 'app@10.0.0.2', code: 'cookie_rejected', unexpected: true }]
+const report = { version: '1', connected: 0, expected: 1, missing, firstPeer: 'app@10.0.0.3', partial: false }
 
 /** A request as a JSON value. Its body is text unless it is given as a value. */
 interface Asked {
@@ -54,7 +56,8 @@ export function httpTarget(): Target {
     const text = await response.text()
     assert.ok(response.headers.get('x-request-id'))
     assert.notEqual(response.status, 500, `${text} ${JSON.stringify(failures.at(-1))}`)
-    if (response.status === 304 || request.method === 'HEAD') return { status: response.status, document: undefined }
+    if ([204, 304].includes(response.status) || request.method === 'HEAD')
+      return { status: response.status, document: undefined }
     const isText = response.headers.get('content-type')?.startsWith('text/plain')
     const document: unknown = isText ? readLines(text) : JSON.parse(text)
     if (response.status !== 200) assert.match(String(Object(document).code), /^[a-z_]+$/)
@@ -77,6 +80,14 @@ export function httpTarget(): Target {
       { method: 'GET', path: '/healthz', headers: { 'x-request-id': 'a b' } },
       { method: 'PUT', path: member, headers: { ...agents, prefer: 'return=representation' }, body: lease },
       { method: 'PUT', path: member, headers: agents, body: { ...lease, status: 'leaving' } },
+      { method: 'PUT', path: member, headers: agents, body: { ...lease, report } },
+      {
+        ...plan,
+        headers: { ...agents, prefer: 'return=minimal' },
+        body: { self: 'app@10.0.0.1', connected: [], report },
+      },
+      { method: 'GET', path: '/v1/topologies/web/health', headers: agents },
+      { method: 'GET', path: '/v1/topologies/shop/health', headers: agents },
       { method: 'DELETE', path: `${member}?id=x`, headers: agents },
     ].map((asked) => JSON.stringify(asked)),
     words: [
