@@ -16,6 +16,7 @@ const CRON_RUNS = 2
 const LOOKUPS = 3
 // Some reports start a process.
 const REPORT_INTERVAL_MS = 1_000
+const HEALTH_INTERVAL_MS = 500
 const PENDING_DIALS = `{ok, Nodes} = net_kernel:nodes_info(),
   [Node || {Node, Info} <- Nodes, not lists:member({state, up}, Info), lists:member({type, normal}, Info)]`
 
@@ -65,6 +66,20 @@ export function createChecks(cluster: Cluster) {
     else await until(what, isExpected, { hint: () => last?.text, intervalMs: REPORT_INTERVAL_MS })
   }
 
+  /** Waits until the discovery function's health has one of these statuses, if the nodes report to one. */
+  async function untilHealth(...statuses: string[]): Promise<void> {
+    const { health } = deployment
+    if (!health) return
+    let text = ''
+    async function fits(): Promise<boolean> {
+      text = await health()
+      if (statuses.includes(JSON.parse(text).status)) return true
+      await cluster.runJobs()
+      return false
+    }
+    await until(`the health to be ${statuses.join(' or ')}`, fits, { hint: () => text, intervalMs: HEALTH_INTERVAL_MS })
+  }
+
   return {
     mesh,
     rounds,
@@ -112,17 +127,45 @@ export function createChecks(cluster: Cluster) {
     },
 
     /** Guarantee 5: the cluster is reported as fine, at this node if each has its own report. */
-    fine: (host?: number) => untilReport('a good verdict', () => verdictAt(host), true),
+    async fine(host?: number): Promise<void> {
+      await untilReport('a good verdict', () => verdictAt(host), true)
+      await untilHealth('connected')
+    },
 
     /** Guarantee 5: without any contact to the cluster or its source, rollcall does not report it as fine. */
-    unknown: (host: number) => untilReport('a bad verdict', () => verdictAt(host), false),
+    async unknown(host: number): Promise<void> {
+      await untilReport('a bad verdict', () => verdictAt(host), false)
+      await untilHealth('unknown', 'degraded')
+    },
 
     /** Guarantee 5: the cluster is not reported as fine, and that lasts. */
     async notFine(host: number): Promise<void> {
       await untilReport('a bad verdict', () => verdictAt(host), false)
+      await untilHealth('degraded')
       await rounds()
       const { isGood, text } = await verdictAt(host)
       assert.ok(!isGood, `the verdict has improved without a repair: ${text}`)
+      if (deployment.health) assert.doesNotMatch(await deployment.health(), /^{"topology":"web","status":"connected"/)
+    },
+
+    /** Guarantee 5: the discovery function does not call the cluster degraded during an orderly change. */
+    async neverDegraded(change: () => Promise<void>): Promise<void> {
+      const { health } = deployment
+      let degraded: string | undefined
+      let hasEnded = false
+      async function sample(): Promise<boolean> {
+        const { status, message } = health ? JSON.parse(await health()) : {}
+        if (status === 'degraded') degraded ??= message
+        return hasEnded
+      }
+      const sampling = until('the end of the change', sample, { timeoutMs: Infinity, intervalMs: HEALTH_INTERVAL_MS })
+      try {
+        await change()
+      } finally {
+        hasEnded = true
+        await sampling
+      }
+      assert.equal(degraded, undefined)
     },
 
     /** Guarantee 5: rollcall has logged no other warnings than these, also after some more rounds. */

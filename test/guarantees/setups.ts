@@ -1,6 +1,7 @@
 // One adapter for each setup. It deploys rollcall as that setup's guide does, with public commands and routes only.
 import type { Peer } from '../peers/erlang/erlang.ts'
 import type { Ended } from '../support/cli-process.ts'
+import { isFull } from '../support/suites.ts'
 import { until } from '../support/until.ts'
 import { addressOf, COOKIE, DNS_HOST, DNS_NAME, hostOf, nodeOf, ROLLCALL_HOST, type Site } from './lab/site.ts'
 
@@ -34,6 +35,8 @@ export interface Deployment {
   runJobs?(hosts: readonly number[]): Promise<void>
   /** What an operator learns about the cluster. A setup without a central service reports nothing without a node. */
   verdict?(node: Peer): Promise<Report>
+  /** The discovery function's own verdict, if the nodes report to one. */
+  health?: false | (() => Promise<string>)
   readiness?(node: Peer): Promise<Report>
 }
 
@@ -67,6 +70,7 @@ const client: Setup = {
       flags: ['-eval', `{ok, _} = supervisor:start_child(kernel_sup, rollcall:child_spec(${options}))`],
       start: () => startFunction(site, settings),
       verdict: (node) => statusHas(node, /formed => true/, /troubles => #{}/),
+      health: () => healthAt(site),
       readiness: (node) => statusHas(node, /joined => true/),
     }
   },
@@ -106,6 +110,7 @@ const sidecars: Setup = {
     startOnHost: (host) => startAgent(site, host),
     beforeStop: (host) => site.rollcall(host, 'leave').ended,
     verdict: async ({ node }) => reportOf(await site.rollcall(hostOf(node), 'status').ended),
+    health: settings.registry !== undefined && (() => healthAt(site)),
     readiness: ({ node }) => probe(site, hostOf(node), '/readyz'),
   }),
 }
@@ -147,6 +152,8 @@ const cronPerNode: Setup = {
         await Promise.all(hosts.map(async (host) => last.set(host, await runJob(site, host))))
       },
       verdict: async ({ node }) => last.get(hostOf(node)),
+      // It takes further runs, each with a process for each node.
+      health: isFull && (() => healthAt(site)),
     }
   },
 }
@@ -168,6 +175,10 @@ function throughFunction({ registry, policy }: Settings): object {
 function startFunction(site: Site, settings: Settings, more = {}): Promise<unknown> {
   site.configure(ROLLCALL_HOST, { topologies: { web: { ...topologyOf(settings), ...more } }, auth: 'none' })
   return site.rollcall(ROLLCALL_HOST, 'serve', '--host', addressOf(ROLLCALL_HOST)).says(/listens on/)
+}
+
+async function healthAt(site: Site): Promise<string> {
+  return (await site.get(ROLLCALL_HOST, `${FUNCTION_URL}/v1/topologies/web/health`)).body
 }
 
 async function untilFreshLookup(site: Site): Promise<void> {

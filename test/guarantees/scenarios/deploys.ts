@@ -7,8 +7,10 @@ export const DEPLOYS: readonly Scenario[] = [
     nodes: [],
     async run(cluster, expect) {
       await cluster.startRollcall()
-      await expect.recovery(() => cluster.start(1, 2, 3, 4, 5))
-      await expect.fine(1)
+      await expect.neverDegraded(async () => {
+        await expect.recovery(() => cluster.start(1, 2, 3, 4, 5))
+        await expect.fine(1)
+      })
       for (const host of cluster.nodes()) await expect.ready(host)
       await expect.noHarm()
     },
@@ -22,18 +24,20 @@ export const DEPLOYS: readonly Scenario[] = [
     async run(cluster, expect) {
       await expect.fine(1)
       const earlier = cluster.warnings()
-      for (const old of [1, 2, 3]) {
-        const next = old + 3
-        await expect.recovery(() => cluster.start(next))
-        await expect.peersAtStart(next)
-        await expect.ready(next)
-        // Kubernetes delists a node before it stops, and Docker Compose afterwards.
-        if (old === 2) await cluster.delist(old)
-        await cluster.stop(old)
-        await cluster.delist(old)
-        await expect.rounds(1)
-      }
-      await expect.quietSince(earlier)
+      await expect.neverDegraded(async () => {
+        for (const old of [1, 2, 3]) {
+          const next = old + 3
+          await expect.recovery(() => cluster.start(next))
+          await expect.peersAtStart(next)
+          await expect.ready(next)
+          // Kubernetes delists a node before it stops, and Docker Compose afterwards.
+          if (old === 2) await cluster.delist(old)
+          await cluster.stop(old)
+          await cluster.delist(old)
+          await expect.rounds(1)
+        }
+        await expect.quietSince(earlier)
+      })
       await expect.fine(4)
       await expect.noHarm()
     },
@@ -46,9 +50,11 @@ export const DEPLOYS: readonly Scenario[] = [
     async run(cluster, expect) {
       await expect.fine(1)
       const earlier = cluster.warnings()
-      await Promise.all([cluster.stop(2), cluster.stop(3)])
-      await cluster.delist(2, 3)
-      await expect.quietSince(earlier)
+      await expect.neverDegraded(async () => {
+        await Promise.all([cluster.stop(2), cluster.stop(3)])
+        await cluster.delist(2, 3)
+        await expect.quietSince(earlier)
+      })
       await expect.ready(1)
       await expect.fine(1)
       await expect.recovery(() => cluster.start(2, 4))
