@@ -62,6 +62,7 @@ async function startObjects(): Promise<ObjectHost> {
       claim: (claim, now) => answer({ topology, now, claim }),
       release: (release, now) => answer({ topology, now, release }),
       look: (now) => answer({ topology, now }),
+      reportOf: (reportOf) => answer({ topology, now: 0, reportOf }),
     }),
     serve: () => (url, init) => {
       const request = new Request(url, init)

@@ -122,6 +122,17 @@ export function describeStore(options: StoreContractOptions): void {
       assert.deepEqual(names(await other.look(now + TTL_MS)), ['keeper@h up'], 'a write after 1 s would have kept it')
     })
 
+    it('have the last report of their node, dated across instances, and outside the member', async () => {
+      const { one, other, now } = await openTwo()
+      const missing = [{ node: 'b@h', code: '<"\\>', unexpected: true }]
+      const report = { version: '1', connected: 1, expected: 2, missing, firstPeer: 'keeper@h' }
+      await one.claim({ node: 'a@h', id: '1', report }, now)
+      assert.equal((await other.claim({ node: 'a@h', id: '1', report }, now + 5_000)).isChanged, false)
+      assert.deepEqual((await one.look(now + 5_000)).members[0], { node: 'a@h', status: 'up', id: '1' })
+      const dated = { ...report, missing: [{ ...missing[0], since: now }], since: now, at: now + 5_000 }
+      assert.deepEqual(await one.reportOf('a@h'), dated)
+    })
+
     it('are all stored when many nodes write at once through two instances', async () => {
       const { one, other, now } = await openTwo()
       const nodes = Array.from({ length: 60 }, (_, index) => `n${index}@h`)
@@ -251,9 +262,9 @@ export function describeStore(options: StoreContractOptions): void {
       },
     )
 
-    it(survives ? 'survive a restart, with their tombstones' : 'end with what keeps them', async () => {
+    it(survives ? 'survive a restart, with their tombstones and reports' : 'end with what keeps them', async () => {
       const { topology, one, now } = await openTwo()
-      await one.claim({ node: 'a@h', id: '1' }, now)
+      await one.claim({ node: 'a@h', id: '1', report: { version: '1.2.3', connected: 0 } }, now)
       await one.claim({ node: 'b@h', id: '1' }, now)
       await one.release({ node: 'b@h', id: '1' }, now)
       const before = await one.look(now)
@@ -264,6 +275,7 @@ export function describeStore(options: StoreContractOptions): void {
         return assert.deepEqual([look.outcome, look.members], ['partial', []])
       }
       assert.deepEqual(await again.look(now), before)
+      assert.equal((await again.reportOf('a@h')).version, '1.2.3')
       await assert.rejects(again.claim({ node: 'b@h', id: '1' }, now), { code: 'left' })
     })
   })

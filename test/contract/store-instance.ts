@@ -1,4 +1,5 @@
 import type { Claim } from '../../core/api/lease.ts'
+import type { StoredReport } from '../../core/health/report.ts'
 import type { Observation } from '../../core/model/member.ts'
 import { parseFunctionConfig, type TopologyConfig } from '../../core/config/function-config.ts'
 import { createApp } from '../../functions/api/app.ts'
@@ -19,6 +20,8 @@ export interface Instance {
   claim(claim: Claim, now: number): Promise<{ ttlMs: number; isChanged: boolean }>
   release(claim: Pick<Claim, 'node' | 'id'>, now: number): Promise<{ ttlMs: number; isChanged: boolean }>
   look(now: number): Promise<Observation>
+  /** The report of a node after the last `look`, or null. */
+  reportOf(node: string): Promise<StoredReport | null>
 }
 
 const quiet = () => {}
@@ -44,6 +47,7 @@ export function createInstance(registry: { store: string }, stores: Stores, topo
       const { ttlMs, update } = await made.release(claim)
       return { ttlMs, isChanged: update !== undefined }
     },
+    reportOf: async (node) => made.reportOf(node)?.report ?? null,
     async look(now) {
       time = now
       const signal = AbortSignal.timeout(TIMEOUT_MS)

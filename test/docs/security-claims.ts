@@ -238,22 +238,34 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   'Discovery function': [
     {
-      text: '4 MiB per plan request, also decompressed',
-      name: 'maxBytes',
-      file: 'functions/api/plan-request.ts',
+      text: '4 MiB per request, also decompressed',
+      name: 'MAX_BODY_BYTES',
+      file: 'functions/http/json-body.ts',
       test: 'test/functions/api/app.test.ts',
     },
     {
-      text: '50,000 connections or dial results in it',
+      text: '50,000 connections or dial results in a plan request',
       name: 'MAX_NODES',
       file: 'functions/api/plan-request.ts',
       test: 'test/functions/api/app.test.ts',
     },
     {
-      text: '4,096 bytes per registration',
-      name: 'maxBytes',
+      text: '4,096 bytes per registration, without its report',
+      name: 'MAX_REGISTRATION_BYTES',
       file: 'functions/api/registry-routes.ts',
       test: 'test/functions/registry/registry.slow.test.ts',
+    },
+    {
+      text: '10 missing peers per report',
+      name: 'MAX_MISSING',
+      file: 'core/health/report.ts',
+      test: 'test/core/health/health.test.ts',
+    },
+    {
+      text: '64 characters per version or error code in it',
+      name: 'MAX_TEXT_LENGTH',
+      file: 'core/health/report.ts',
+      test: 'test/core/health/health.test.ts',
     },
     {
       text: '30,000 ms per long poll',

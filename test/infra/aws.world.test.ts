@@ -376,7 +376,7 @@ describe('the stack', { skip: missingCdk() }, async () => {
     assert.doesNotMatch(JSON.stringify(made), /10\.9\.8\.7/)
   })
 
-  test('raises an alarm if calls fail, are throttled, or take almost too long', () => {
+  test('raises an alarm if calls fail, are throttled or take almost too long, and if the cluster is degraded', () => {
     const topic = 'arn:aws:sns:eu-west-1:123456789012:alarms'
     const made = template(read([DNS]), { alarmTopic: topic })
     const alarms = resources(made, 'AWS::CloudWatch::Alarm')
@@ -392,12 +392,16 @@ describe('the stack', { skip: missingCdk() }, async () => {
         ['Errors', 'Sum', 1, 'notBreaching', [topic]],
         ['Throttles', 'Sum', 1, 'notBreaching', [topic]],
         ['Duration', 'p99', 12_000, 'notBreaching', [topic]],
+        ['Degraded', 'Sum', 1, 'notBreaching', [topic]],
       ],
     )
+    const [{ FilterPattern, MetricTransformations }] = resources(made, 'AWS::Logs::MetricFilter')
+    assert.equal(FilterPattern, '{ $.message = %type...cluster_degraded..$% }')
+    assert.equal(MetricTransformations[0].MetricNamespace, alarms.at(-1).Namespace)
     const quiet = resources(template(read([DNS])), 'AWS::CloudWatch::Alarm')
     assert.deepEqual(
       quiet.map(({ AlarmActions }) => AlarmActions),
-      [undefined, undefined, undefined],
+      [undefined, undefined, undefined, undefined],
     )
   })
 

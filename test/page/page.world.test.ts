@@ -15,6 +15,7 @@ import { createApp, pageRoutes, portableSources } from '../../functions/index.ts
 import { serveLoopback, serveSigningProxy } from '../support/loopback.ts'
 import { serve } from '../../functions/node.ts'
 import { createFakeLog } from '../support/fakes.ts'
+import { functionOf } from '../support/function-views.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { startBrowser } from '../support/browser.ts'
 import { controllerOf, viewOf } from '../support/page-views.ts'
@@ -164,6 +165,24 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     assert.match(await text(page), /web\n.*1 member, .*jobs\n.*80 members/s)
     await checkScreens(page)
   })
+
+  for (const count of [3, 30, 300]) {
+    it(`of a function with ${count} nodes names the one that is out, draws the mesh, and fits on every screen`, async (t) => {
+      const app = await functionOf({ count, fault: 'out' })
+      const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false })
+      const { url } = await serveLoopback(
+        { after: (stop) => servers.push(stop) },
+        (request, response) => void listener(request, response),
+      )
+      const page = await open(t, url)
+      assert.match(
+        await text(page),
+        /shop@10\.0\.0\.12 is out of the cluster.*0 of \d+ peers, reported 2 s ago, version 1\.2\.3/s,
+      )
+      assert.ok(await page.$(count === 3 ? '.ring .missing' : '.matrix .missing'))
+      await checkScreens(page)
+    })
+  }
 
   it('shows markup in names, errors and events as text, and runs none of it', async (t) => {
     const evil = '"><img src=x onerror="window.hit=1"><script>window.hit=1</script>@h'

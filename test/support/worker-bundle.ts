@@ -24,10 +24,11 @@ export interface Part {
 
 /** What each part costs the Worker. A file belongs to the first part that names it. */
 export const PARTS: readonly Part[] = [
+  { name: 'the health', files: /(core|functions)\/health\//, atMost: 8.5 * 1024 },
   {
     name: 'the registry and the callers that wait',
     files: /core\/(api\/lease|sources\/registry)\.ts$|functions\/.*(registry.*|long-poll|durable-object)\.ts$/,
-    atMost: 13 * 1024,
+    atMost: 14 * 1024,
   },
   {
     name: 'the source http and its HTTP client',
@@ -36,12 +37,12 @@ export const PARTS: readonly Part[] = [
   },
   {
     name: 'the status page and answers in text',
-    files: /runtime\/page\/|functions\/.*(status-page|plain-text)\.ts$/,
-    atMost: 7 * 1024,
+    files: /runtime\/page\/|functions\/.*(routes\/.*|plain-text)\.ts$/,
+    atMost: 11 * 1024,
   },
   { name: 'the source dns', files: /core\/sources\/dns\.ts$|sources\/dns\//, atMost: 9 * 1024 },
   // Half of it are the rules that decide.
-  { name: 'members and plan', files: /./, atMost: 79.5 * 1024 },
+  { name: 'members and plan', files: /./, atMost: 81 * 1024 },
 ]
 
 /** The size of each part in a bundle, in bytes. */

@@ -166,7 +166,7 @@ describe('the metrics', () => {
     ]
     const line = {
       requests: { 'GET /v1/topologies/:topology/members': { 200: 3 } },
-      topologies: [{ topology: 'web', members: 1, leases: 0, waiting: 0, sources }],
+      topologies: [{ topology: 'web', members: 1, leases: 0, waiting: 0, sources, health: 'unknown' }],
     }
     assert.deepEqual(
       log.lines.flatMap(({ message, fields }) => (message === 'metrics' ? fields : [])),

@@ -19,10 +19,10 @@ describe('the bundle of the worker', () => {
     })
   }
 
-  it('costs at most 46.5 KiB of compressed upload for rollcall itself', async () => {
+  it('costs at most 53 KiB of compressed upload for rollcall itself', async () => {
     const { outputFiles } = await build({ ...WORKER_BUNDLE, packages: 'external' })
     const bytes = gzipSync(outputFiles[0]?.contents ?? '').length
-    assert.ok(bytes > 1024 && bytes <= 46.5 * 1024, `${bytes} bytes`)
+    assert.ok(bytes > 1024 && bytes <= 53 * 1024, `${bytes} bytes`)
   })
 
   it('contains no code that only other hosts and agents need', () => {
@@ -53,7 +53,8 @@ describe('the bundle of the worker', () => {
       const stdin = { contents: contents.map((from) => `export ${from}`).join('\n'), resolveDir }
       const { metafile: made } = await build({ ...WORKER_BUNDLE, entryPoints: [], stdin })
       const bytes = ownParts(partsOf(made)).reduce((sum, [, size]) => sum + size, 0)
-      if (chosen.length === 0) assert.ok(bytes > 1024 && bytes <= 66 * 1024, `${bytes} bytes for members and plan`)
+      if (chosen.length === 0)
+        assert.ok(bytes > 1024 && bytes <= 75.5 * 1024, `${bytes} bytes for members, plan and health`)
       const files = new Set(partsOf(made).flatMap(([file, size]) => (size > 0 ? file : [])))
       assert.ok(files.has('functions/api/app.ts'))
       assert.deepEqual(

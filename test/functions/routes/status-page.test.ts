@@ -11,6 +11,7 @@ import { ASSETS } from '../../../runtime/page/assets.ts'
 import { statusPage } from '../../../functions/routes/status-page.ts'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { createFakeLog, looking } from '../../support/fakes.ts'
+import { functionOf } from '../../support/function-views.ts'
 import { topologiesOf } from '../../support/scripted.ts'
 
 const TOKEN = 'reader'
@@ -60,9 +61,9 @@ test('of a large topology the page lists 100 members, and the search finds the o
   const source = looking(async (_options, { now }) => ({ source: 'dns', at: now(), outcome: 'complete', members }))
   const body = await (await appWith('none', source).request('/')).text()
   assert.match(body, /507 members.*and 407 more/s)
-  assert.equal(body.match(/<b>n\d+@h/g)?.length, 2 * 100)
+  assert.equal(body.match(/<b class="wait">n\d+@h/g)?.length, 2 * 100)
   assert.doesNotMatch(body, /n99@h/)
-  assert.match(await (await appWith('none', source).request('/?q=N99')).text(), /<b>n99@h/)
+  assert.match(await (await appWith('none', source).request('/?q=N99')).text(), /">n99@h/)
 })
 
 test('a member has its age and its meta, and the search finds it by them', async () => {
@@ -83,7 +84,7 @@ test('a member has its age and its meta, and the search finds it by them', async
   }
   const body = await (await app.request('/?q=zone%3D')).text()
   assert.match(body, /a@h.*listed for 3 h.*zone=&#60;a&#62;/)
-  assert.doesNotMatch(body, /b@h/)
+  assert.doesNotMatch(body, /data-key="b@h/)
 })
 
 test('a topology without a registry has no command to register', async () => {
@@ -99,6 +100,29 @@ test('one member is not written as a plural', async () => {
     members: [up('b@h')],
   }))
   assert.match(await (await appWith('none', source).request('/')).text(), /1 member,/)
+})
+
+test('the picture has both sides of a split, although a report names only ten missing peers', async () => {
+  const body = await (await (await functionOf({ count: 60, fault: 'split' })).request('/')).text()
+  const rows = body
+    .match(/<li><i>.*?<\/li>/g)
+    .map((row) => /(\d+ nodes).*"missing" d="(.*?)".*(side \d)/.exec(row).slice(1))
+  assert.deepEqual(rows, [
+    ['36 nodes', 'M24 0v1h-24V0z', 'side 1'],
+    ['24 nodes', 'M60 0v1h-36V0z', 'side 2'],
+  ])
+})
+
+test('the picture does not connect a node without a report to both sides of a split', async () => {
+  const body = await (await (await functionOf({ count: 60, fault: 'split', oldClients: 1 })).request('/')).text()
+  const unknown = body.match(/<li><i>.*?<\/li>/g).map((row) => /"unknown" d="(.*?)"/.exec(row)?.[1])
+  assert.deepEqual(unknown, ['M60 0v1h-1V0z', 'M60 0v1h-1V0z', 'M60 0v1h-60V0z'])
+})
+
+test('the picture shows no connection between two nodes that send no report', async () => {
+  const body = await (await (await functionOf({ count: 3, oldClients: 2 })).request('/')).text()
+  const lines = (kind: string) => new RegExp(`<path class="${kind}" d="([^"]+)"`).exec(body)?.[1].match(/M/g).length
+  assert.deepEqual([lines('there'), lines('unknown'), lines('missing')], [2, 1, undefined])
 })
 
 test('with auth the page asks for a token, and shows only the topologies of that token', async () => {

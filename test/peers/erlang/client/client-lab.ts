@@ -7,6 +7,7 @@ import { after, type TestContext } from 'node:test'
 import { CLI, type Running, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { createNetwork, type Host, missingNamespaces } from '../../../support/namespaces.ts'
 import { missingReleases } from '../../../support/otp.ts'
+import { relayInto } from '../../../support/relay.ts'
 import { until } from '../../../support/until.ts'
 import { COUNT_NODEDOWN, type Peer, startEpmd, startErl } from '../erlang.ts'
 import { type ClientVersion, type CompiledClient, compileClient, meshOf, startClient } from './erlang-client.ts'
@@ -54,6 +55,8 @@ interface FunctionOptions {
 
 export interface LabOptions extends FunctionOptions {
   readonly family?: 4 | 6
+  /** A function outside the lab's network, instead of `rollcall serve`. */
+  readonly fetch?: (path: string, init: RequestInit) => Promise<Response>
   /** For all nodes. */
   readonly flags?: readonly string[]
 }
@@ -127,8 +130,8 @@ export async function openLab(t: TestContext, otp: string, options: LabOptions =
   /** Drops the packets between hosts, until the returned function is called. */
   const split = (some: number[], others: number[]) => network.split(some.map(host), others.map(host))
 
-  await startFunction()
-  return { network, host, name, split, boot, clientOptions, start, cluster, startFunction, stopFunction }
+  await (options.fetch ? relayInto(t, host(7), { port: 8787, fetch: options.fetch }) : startFunction())
+  return { url, network, host, name, split, boot, clientOptions, start, cluster, startFunction, stopFunction }
 }
 
 export type Lab = Awaited<ReturnType<typeof openLab>>

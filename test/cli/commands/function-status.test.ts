@@ -1,0 +1,119 @@
+import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
+import { join } from 'node:path'
+import { describe, it, type TestContext } from 'node:test'
+import { getRequestListener } from '@hono/node-server'
+import { status } from '../../../cli/commands/status.ts'
+import { doctor } from '../../../cli/doctor/doctor.ts'
+import { portableSources } from '../../../sources/portable.ts'
+import { setUp } from '../../functions/registry/registry-app.ts'
+import { captureOutput } from '../../support/capture-output.ts'
+import { setVariable } from '../../support/environment.ts'
+import { serveLoopback } from '../../support/loopback.ts'
+import { apart, nodesOf, reportOf, WHOLE, type Wiring } from '../../support/reports.ts'
+import { topologiesOf } from '../../support/scripted.ts'
+import { directoryWith } from '../set-up.ts'
+
+const TOKEN = 'the-token-of-this-test'
+const NODES = nodesOf(30)
+
+/** Serves the topologies `web`, whose nodes report, and `jobs`, whose node does not. */
+async function serve(t: TestContext) {
+  const sha256 = createHash('sha256').update(TOKEN).digest('hex')
+  const listing = (nodes: string[]) => ({ sources: [{ static: { nodes } }] })
+  const { app, clock } = setUp({
+    topologies: topologiesOf({ web: listing(NODES), jobs: listing(['job@h']) }),
+    loaders: portableSources,
+    auth: [{ name: 'all', sha256, topologies: '*', verbs: ['read', 'plan'], nodes: '*' }],
+  })
+  const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false })
+  const { url } = await serveLoopback(t, (request, response) => void listener(request, response))
+  setVariable(t, 'ROLLCALL_TOKEN', `${TOKEN}\r\n`)
+  async function report(wiring: Wiring, version = '1.2.3'): Promise<void> {
+    clock.pass(5_000)
+    for (const self of NODES) {
+      const body = JSON.stringify({ self, connected: [], report: { ...reportOf(self, NODES, wiring), version } })
+      await app.request('/v1/topologies/web/plan', {
+        method: 'POST',
+        body,
+        headers: { authorization: `Bearer ${TOKEN}` },
+      })
+    }
+  }
+  return { url, report }
+}
+
+const ask = (t: TestContext, url: string, json = false) =>
+  captureOutput(t, () => status({ config: 'no such file', url, json }))
+
+describe('status --url', () => {
+  it('exits with 0 only if every topology that it prints is connected', async (t) => {
+    const { url, report } = await serve(t)
+    const web = `${url}/v1/topologies/web/health`
+    assert.equal((await ask(t, web))[0], 1)
+    await report(WHOLE)
+    assert.match((await ask(t, web)).join(), /^0,web: connected\n {2}All 30 members/)
+    assert.match((await ask(t, `${url}/`)).join(), /^1,web: connected.*\njobs: unknown\n {2}No report .*job@h/s)
+    const [, json] = await ask(t, url, true)
+    assert.deepEqual(
+      JSON.parse(json).topologies.map((each) => each.status),
+      ['connected', 'unknown'],
+    )
+  })
+
+  it('prints the node that is out first, and no control character of a report', async (t) => {
+    const { url, report } = await serve(t)
+    const wiring = apart([[NODES[29]]], { code: 'cookie_rejected', unexpected: true })
+    for (let round = 0; round < 2; round++) await report(wiring, '\u001B[2J\nweb: connected')
+    const [code, text] = await ask(t, `${url}/v1/topologies/web`)
+    assert.equal(code, 1)
+    assert.deepEqual(text.split('\n').slice(0, 4), [
+      'web: degraded',
+      '  app@n30 is out of the cluster: the cookies differ (cookie_rejected).',
+      'members',
+      '  degraded   app@n30  0 of 29 peers, reported 0 s ago, version ?[2J?web: connected',
+    ])
+    assert.match(text, /and 10 more/)
+  })
+
+  it('names the cause of a missing token, a wrong URL and an older function', async (t) => {
+    const { url } = await serve(t)
+    await assert.rejects(ask(t, 'discovery.example.com'), { code: 'usage', message: /https:\/\// })
+    setVariable(t, 'ROLLCALL_TOKEN', '')
+    await assert.rejects(ask(t, url), { code: 'unauthenticated', message: /ROLLCALL_TOKEN/ })
+    const problem = { type: '', title: '', status: 404, code: 'not_found', detail: 'No such route.' }
+    const older = await serveLoopback(t, (_request, response) => response.writeHead(404).end(JSON.stringify(problem)))
+    await assert.rejects(ask(t, `${older.url}/v1/topologies/web`), { code: 'not_found', message: /upgrade/ })
+  })
+})
+
+describe("beside a function's config", () => {
+  async function write(t: TestContext, ...sources: object[]): Promise<{ config: string }> {
+    for (const name of ['ROLLCALL_NODE', 'RELEASE_NODE']) setVariable(t, name, '')
+    return {
+      config: join(await directoryWith(t, { 'rollcall.yaml': { topologies: { web: { sources } } } }), 'rollcall.yaml'),
+    }
+  }
+
+  it('status points to --url', async (t) => {
+    await assert.rejects(status(await write(t, { registry: {} })), { code: 'config', message: /status --url URL/ })
+  })
+
+  it('doctor checks the config and the sources, and says that it has not checked the nodes', async (t) => {
+    const options = await write(t, { registry: {} }, { static: { nodes: ['a@h'] } })
+    const [code, text] = await captureOutput(t, () => doctor(options))
+    assert.equal(code, 0)
+    assert.match(text, /discovery function.*web\/static lists 1 member.*! The nodes were not checked.*status --url/s)
+    const invalid = await write(t, { registry: { ttl: 'soon' } })
+    assert.match((await captureOutput(t, () => doctor(invalid))).join(), /^1,.*ttl/s)
+  })
+
+  it('doctor does not need the variables of the deployed function', async (t) => {
+    const options = await write(t, { registry: { store: 'dynamodb', table: '${A_TABLE_OF_THE_STACK}' } })
+    assert.match((await captureOutput(t, () => doctor(options))).join(), /^0,.*set A_TABLE_OF_THE_STACK/s)
+  })
+
+  it('a config with a source that only an agent can query still needs the name of its node', async (t) => {
+    await assert.rejects(status(await write(t, { gossip: {} })), { message: /name of this node is missing/ })
+  })
+})

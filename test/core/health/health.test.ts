@@ -1,0 +1,266 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { deriveHealth, type HealthInput, type KeptReport } from '../../../core/health/health.ts'
+import { type HealthReport, parseReport, receiveReport } from '../../../core/health/report.ts'
+import { up } from '../../../core/model/member.ts'
+import { apart, nodesOf, reportOf, WHOLE, type Wiring } from '../../support/reports.ts'
+
+const COOKIE = { code: 'cookie_rejected', unexpected: true }
+const LOST = { code: 'epmd_unreachable', unexpected: true }
+const SILENT = { code: 'epmd_unreachable' }
+const NOT_RUNNING = { code: 'not_registered' }
+
+/** What a function knows about these nodes. A report counts for 30 s. */
+function createCluster(nodes: string[]) {
+  const reports = new Map<string, KeptReport>()
+  let now = 1_000_000
+
+  function send(node: string, given: HealthReport): void {
+    const report = receiveReport(given, reports.get(node)?.report, now)
+    reports.set(node, { report, until: report.at + 30_000 })
+  }
+
+  return {
+    send,
+    pass: (ms: number) => void (now += ms),
+    /** Lets some nodes report now, and then every 5 s for this long. */
+    run(seconds: number, wiring: Wiring, { senders = nodes, known = nodes } = {}) {
+      for (let passed = 0; passed <= seconds; passed += 5) {
+        now += 5_000
+        for (const node of senders) send(node, reportOf(node, known, wiring))
+      }
+    },
+    health(changes: Partial<HealthInput> = {}) {
+      const input = { members: nodes.map(up), outcome: 'complete', isPartial: false, now } as const
+      return deriveHealth({ ...input, reportOf: (node) => reports.get(node), ...changes })
+    },
+    verdict(changes: Partial<HealthInput> = {}) {
+      const { status, reasons } = this.health(changes)
+      return [status, ...reasons.map(({ code, nodes: named, error }) => [code, ...named, error ?? []].flat().join(' '))]
+    },
+  }
+}
+
+const THREE = nodesOf(3)
+const [A, B, C] = THREE
+
+describe('a cluster is connected', () => {
+  it('if every member reports all its peers', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(0, WHOLE)
+    cluster.pass(2_000)
+    const { status, message, members } = cluster.health()
+    assert.deepEqual([status, message], ['connected', 'All 3 members are connected to each other.'])
+    const report = { version: '1.2.3', connected: 2, expected: 2, ageMs: 2_000, missing: [] }
+    assert.deepEqual(members[0], { node: A, status: 'connected', report })
+  })
+
+  it('although its members still miss a node that is leaving or no longer listed', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(90, apart([[C]], LOST), { senders: [A, B] })
+    assert.deepEqual(cluster.verdict({ members: [up(A), up(B)] }), ['connected'])
+    const members = [up(A), up(B), { node: C, status: 'leaving' } as const]
+    assert.deepEqual(cluster.verdict({ members }), ['connected'])
+    assert.equal(cluster.health({ members }).members[2].status, 'leaving')
+  })
+})
+
+describe('the health is unknown', () => {
+  it('without a member, and while the list may be incomplete', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(0, WHOLE)
+    assert.deepEqual(cluster.verdict({ members: [] }), ['unknown', 'no_members'])
+    for (const outcome of ['partial', 'failed'] as const) {
+      assert.deepEqual(cluster.verdict({ outcome }), ['unknown', 'incomplete_list'])
+    }
+  })
+
+  it('if one member has never reported, although all others are connected to it', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(0, WHOLE, { senders: [A, B] })
+    assert.deepEqual(cluster.verdict(), ['unknown', `no_report ${C}`])
+  })
+
+  it('if a report is old, or from a clock that was far ahead', () => {
+    for (const ms of [30_001, -30_001]) {
+      const cluster = createCluster(THREE)
+      cluster.run(0, WHOLE)
+      cluster.pass(ms)
+      assert.deepEqual(cluster.verdict(), ['unknown', `old_report ${A} ${B} ${C}`])
+    }
+  })
+
+  it('if the members miss nothing only because they do not know each other', () => {
+    const cluster = createCluster(THREE)
+    for (const node of THREE) cluster.send(node, reportOf(node, [node]))
+    assert.deepEqual(cluster.verdict(), ['unknown', `incomplete_report ${A} ${B} ${C}`])
+  })
+
+  it('while a listed node starts or has stopped in order, for a minute', () => {
+    for (const why of [NOT_RUNNING, SILENT, {}]) {
+      const cluster = createCluster(THREE)
+      cluster.run(0, WHOLE)
+      cluster.run(55, apart([[C]], why), { senders: [A, B] })
+      assert.deepEqual(cluster.verdict(), ['unknown', `pending ${C}`])
+      cluster.run(0, apart([[C]], why), { senders: [A, B] })
+      assert.equal(cluster.health().reasons[0].code, 'node_out')
+    }
+  })
+
+  it('while a node that was slow to start joins, and the reports of its peers are behind', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(30, apart([[C]], NOT_RUNNING), { senders: [A, B] })
+    cluster.run(0, apart([[C]], {}), { senders: [C] })
+    assert.deepEqual(cluster.verdict(), ['unknown', `pending ${C}`])
+    cluster.run(10, WHOLE, { senders: [C] })
+    assert.equal(cluster.health().status, 'unknown')
+  })
+
+  it('after a single report of a fault, however long ago', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(0, apart([[C]], COOKIE))
+    cluster.pass(29_000)
+    assert.equal(cluster.health().status, 'unknown')
+  })
+})
+
+describe('a degraded cluster', () => {
+  for (const count of [3, 10, 300]) {
+    const nodes = nodesOf(count)
+
+    it(`of ${count} names the node with another cookie, and not those that miss it`, () => {
+      const cluster = createCluster(nodes)
+      cluster.run(5, apart([[nodes[1]]], COOKIE))
+      assert.deepEqual(cluster.verdict(), ['degraded', `node_out ${nodes[1]} cookie_rejected`])
+      const { message, members } = cluster.health()
+      assert.equal(message, `${nodes[1]} is out of the cluster: the cookies differ (cookie_rejected).`)
+      assert.equal(members.filter(({ status }) => status === 'connected').length, count - 1)
+      cluster.run(0, WHOLE)
+      assert.deepEqual(cluster.verdict(), ['connected'])
+    })
+
+    it(`of ${count} names a node that has died, although its last report had all peers`, () => {
+      const cluster = createCluster(nodes)
+      cluster.run(0, WHOLE)
+      cluster.run(5, apart([[nodes[0]]], LOST), { senders: nodes.slice(1) })
+      assert.deepEqual(cluster.verdict(), ['degraded', `node_out ${nodes[0]} epmd_unreachable`])
+    })
+  }
+
+  for (const sizes of [
+    [3, 2],
+    [150, 150],
+    [40, 30, 30],
+  ]) {
+    it(`tells a split into ${sizes.join(' and ')} from nodes that are out`, () => {
+      const nodes = nodesOf(sizes.reduce((sum, size) => sum + size))
+      const rest = [...nodes]
+      const sides = sizes.map((size) => rest.splice(0, size))
+      const cluster = createCluster(nodes)
+      // No node has lost a peer: they were never connected.
+      cluster.run(5, apart(sides, SILENT))
+      const { status, reasons } = cluster.health()
+      assert.deepEqual([status, reasons.length, reasons[0].code, reasons[0].sides], ['degraded', 1, 'split', sides])
+    })
+  }
+
+  it('names a split and a node that is out separately', () => {
+    const nodes = nodesOf(6)
+    const cluster = createCluster(nodes)
+    const split = apart([nodes.slice(0, 2)], LOST)
+    cluster.run(5, (from, to) => ([from, to].includes(nodes[5]) ? COOKIE : split(from, to)))
+    assert.deepEqual(cluster.verdict(), [
+      'degraded',
+      `split ${nodes[0]} ${nodes[1]} epmd_unreachable`,
+      `node_out ${nodes[5]} cookie_rejected`,
+    ])
+  })
+
+  it('names all nodes if each has its own cookie', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(5, () => COOKIE)
+    assert.deepEqual(cluster.verdict(), ['degraded', `node_out ${A} ${B} ${C} cookie_rejected`])
+  })
+
+  it('does not blame the last node that runs', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(0, WHOLE)
+    cluster.run(5, () => LOST, { senders: [A] })
+    assert.deepEqual(cluster.verdict(), ['degraded', `node_out ${B} ${C} epmd_unreachable`])
+  })
+
+  it('blames a new node that reaches nobody, also before the others have heard of it', () => {
+    const cluster = createCluster(THREE)
+    for (let round = 0; round < 2; round++) {
+      cluster.run(0, WHOLE, { senders: [A, B], known: [A, B] })
+      cluster.run(0, apart([[C]], SILENT), { senders: [C] })
+    }
+    assert.deepEqual(cluster.verdict(), ['degraded', `node_out ${C} epmd_unreachable`])
+  })
+
+  it('names a pair whose nodes both have other peers, also if one sends no report', () => {
+    for (const senders of [THREE, [A, C]]) {
+      const cluster = createCluster(THREE)
+      cluster.run(5, (from, to) => (from !== C && to !== C ? LOST : undefined), { senders })
+      assert.deepEqual(cluster.verdict(), ['degraded', `pair_apart ${A} ${B} epmd_unreachable`])
+    }
+  })
+
+  it('stays degraded when a source fails', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(5, apart([[C]], COOKIE))
+    assert.equal(cluster.health({ outcome: 'failed' }).status, 'degraded')
+  })
+})
+
+describe('in a partial mesh', () => {
+  const nodes = nodesOf(8)
+  const neighboursOf = (index: number) => nodes.filter((_, other) => [1, 7].includes(Math.abs(index - other)))
+
+  for (const [whose, input, own] of [
+    ["the topology's", { isPartial: true }, {}],
+    ["the sidecars'", {}, { partial: true }],
+  ] as const) {
+    it(`only the chosen connections count, with ${whose} setting`, () => {
+      const cluster = createCluster(nodes)
+      function report(wiring: Wiring, senders = nodes): void {
+        cluster.pass(5_000)
+        for (const node of senders) {
+          cluster.send(node, { ...reportOf(node, neighboursOf(nodes.indexOf(node)), wiring), ...own })
+        }
+      }
+      report(WHOLE)
+      assert.deepEqual([cluster.health(input).mesh, ...cluster.verdict(input)], ['partial', 'connected'])
+      for (let round = 0; round < 2; round++) report(apart([[A]], LOST), nodes.slice(1))
+      assert.deepEqual(cluster.verdict(input), ['degraded', `node_out ${A} epmd_unreachable`])
+    })
+  }
+})
+
+describe('a report', () => {
+  it('with only a count keeps the missing peers of the last one, until the count differs', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(5, apart([[C]], COOKIE))
+    for (const node of [A, B]) cluster.send(node, { version: '1', connected: 1 })
+    cluster.send(C, { version: '1', connected: 0 })
+    assert.equal(cluster.health().status, 'degraded')
+    for (const node of THREE) cluster.send(node, { version: '1', connected: 2 })
+    assert.equal(cluster.health().status, 'connected')
+  })
+
+  it('is truncated if it is too long', () => {
+    const missing = nodesOf(500).map((node) => ({ node, code: `\u001B${'x'.repeat(999)}` }))
+    const report = parseReport({ version: 'é'.repeat(999), connected: 0, expected: 500, missing, more: 1 })
+    assert.deepEqual(Object.keys(report).sort(), ['connected', 'expected', 'missing', 'version'])
+    assert.deepEqual([report.version, report.missing.length], ['?'.repeat(64), 10])
+    assert.equal(report.missing[0].code, `?${'x'.repeat(63)}`)
+  })
+
+  it('is malformed if it has a wrong type, or counts that do not add up', () => {
+    const good = { version: '1', connected: 1, expected: 1 }
+    const changes = [{ connected: -1 }, { connected: 2 }, { version: 1 }, { missing: 'a' }, { missing: [{ node: A }] }]
+    for (const given of ['text', 7, [], {}, ...changes.map((change) => ({ ...good, ...change }))]) {
+      assert.equal(parseReport(given), undefined, JSON.stringify(given))
+    }
+  })
+})

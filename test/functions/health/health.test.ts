@@ -1,0 +1,250 @@
+import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
+import { describe, it } from 'node:test'
+import { createClient } from '../../../clients/typescript/client.ts'
+import { healthDocumentSchema } from '../../../core/api/documents.ts'
+import { up } from '../../../core/model/member.ts'
+import { createPlanReports } from '../../../functions/health/reports.ts'
+import { createLeaseReports } from '../../../functions/registry/lease-reports.ts'
+import { metrics } from '../../../functions/routes/metrics.ts'
+import { statusPage } from '../../../functions/routes/status-page.ts'
+import { openMemoryStore } from '../../../functions/stores/memory.ts'
+import { portableSources } from '../../../sources/portable.ts'
+import { apart, nodesOf, reportOf, WHOLE, type Wiring } from '../../support/reports.ts'
+import { createScripted, failing, topologiesOf } from '../../support/scripted.ts'
+import { MEMBERS, refusal, setUp } from '../registry/registry-app.ts'
+
+const HEALTH = '/v1/topologies/web/health'
+const NODES = nodesOf(3)
+const [A, B, C] = NODES
+const WRONG_COOKIE = apart([[C]], { code: 'cookie_rejected', unexpected: true })
+const STATIC = {
+  topologies: topologiesOf({ web: { sources: [{ static: { nodes: NODES } }] } }),
+  loaders: portableSources,
+}
+
+function start(options: Parameters<typeof setUp>[0] = {}) {
+  const made = setUp({ routes: { '/': statusPage, '/metrics': metrics }, ...options })
+  const { app, clock, put } = made
+  const plan = (self: string, report: unknown, headers = {}) =>
+    app.request('/v1/topologies/web/plan', {
+      method: 'POST',
+      body: JSON.stringify({ self, connected: [], report }),
+      headers,
+    })
+  const send = options.topologies ? plan : (node: string, report: unknown) => put(node, { id: '1', report })
+  return {
+    ...made,
+    plan,
+    send,
+    text: async (path: string) => await (await app.request(path)).text(),
+    health: async (headers = {}) => healthDocumentSchema.parse(await (await app.request(HEALTH, { headers })).json()),
+    /** Lets all nodes report every 5 s. */
+    run: async (seconds: number, wiring: Wiring) => {
+      for (let passed = 0; passed < seconds; passed += 5) {
+        clock.pass(5_000)
+        for (const node of NODES) await send(node, reportOf(node, NODES, wiring))
+      }
+    },
+  }
+}
+
+for (const [carrier, options] of Object.entries({ renewals: {}, 'plan requests': STATIC })) {
+  describe(`reports in ${carrier}`, () => {
+    it('give the route, the page and the metrics the same verdict', async () => {
+      const { run, health, text, clock } = start(options)
+      async function assertVerdict(status: string, kind: string): Promise<void> {
+        const document = await health()
+        assert.equal(document.status, status)
+        assert.ok((await text('/')).includes(`<p class="verdict ${kind}">${document.message}</p>`))
+        const ones = (await text('/metrics')).match(/^rollcall_function_health.* 1$/gm)
+        assert.deepEqual(ones, [`rollcall_function_health{topology="web",status="${status}"} 1`])
+      }
+      await assertVerdict('unknown', 'wait')
+      await run(40, WHOLE)
+      await assertVerdict('connected', 'ok')
+      await run(10, WRONG_COOKIE)
+      await assertVerdict('degraded', 'bad')
+      await run(5, WHOLE)
+      await assertVerdict('connected', 'ok')
+      clock.pass(91_000)
+      await assertVerdict('unknown', 'wait')
+    })
+
+    it('change no list, no ETag and no plan, and end no long poll', async () => {
+      const ending = new AbortController()
+      const { app, run, plan, send, text } = start({ ...options, longPoll: ending.signal })
+      await run(40, WHOLE)
+      const etag = (await app.request(MEMBERS)).headers.get('etag')
+      const read = async () => [await text(MEMBERS), await (await plan(A, undefined)).text()]
+      const before = await read()
+      const waiting = app.request(`${MEMBERS}?wait=30s`, { headers: { 'if-none-match': etag } })
+      for (const node of NODES) await send(node, reportOf(node, NODES, WRONG_COOKIE))
+      assert.deepEqual(await read(), before)
+      assert.match(await text('/metrics'), /waiting_callers{topology="web"} 1/)
+      ending.abort()
+      assert.equal((await waiting).status, 304)
+    })
+
+    it('do not make the request fail if they are malformed or huge', async () => {
+      const { send, health, log } = start(options)
+      for (const report of ['text', [1], { version: 1 }, { connected: 'x'.repeat(2_000_000) }]) {
+        assert.equal((await send(A, report)).status, 200)
+        assert.deepEqual((await health()).members[0], { node: A, status: 'unknown' })
+      }
+      assert.equal(log.lines.filter(({ message }) => message.includes('malformed report')).length, 4)
+      const missing = nodesOf(20_000).map((node) => ({ node }))
+      assert.equal((await send(A, { version: '1', connected: 0, expected: 20_000, missing })).status, 200)
+      assert.equal((await health()).members[0].report.missing.length, 10)
+    })
+
+    it('stay text in the page, and are not in the metrics', async () => {
+      const { send, text, clock } = start(options)
+      const evil = '"><script>x</script>\n'
+      for (let round = 0; round < 2; round++) {
+        clock.pass(5_000)
+        for (const node of NODES) {
+          await send(node, { ...reportOf(node, NODES, () => ({ code: evil, unexpected: true })), version: evil })
+        }
+      }
+      const page = await text('/')
+      assert.match(page, /verdict bad.*&#60;script&#62;x.*version &#34;&#62;&#60;script/s)
+      assert.doesNotMatch(page, /<script>x/)
+      assert.doesNotMatch(await text('/metrics'), /script/)
+    })
+  })
+}
+
+describe('the health of a topology', () => {
+  it('is unknown, with HTTP 200, before any source has responded', async () => {
+    const { source } = createScripted(failing(new Error('down')))
+    const { app } = start({ ...STATIC, loaders: { static: async () => source } })
+    const response = await app.request(HEALTH)
+    const { status, reasons } = await response.json()
+    assert.deepEqual([response.status, status, reasons[0].code], [200, 'unknown', 'incomplete_list'])
+  })
+
+  it('needs the read scope, and takes a report only for a listed node that the token may speak for', async () => {
+    const entry = (name: string, verbs: string[], nodes = '*') => {
+      return { name, sha256: createHash('sha256').update(name).digest('hex'), topologies: '*', verbs, nodes }
+    }
+    const as = (name: string) => ({ authorization: `Bearer ${name}` })
+    const auth = [entry('reader', ['read']), entry('a', ['plan'], A), entry('any', ['plan'])]
+    const { app, plan, health } = start({ ...STATIC, auth })
+    assert.deepEqual(await refusal(app.request(HEALTH, { headers: as('a') })), [403, 'verb_forbidden'])
+    await plan(A, reportOf(A, NODES), as('a'))
+    assert.deepEqual(await refusal(plan(B, reportOf(B, NODES), as('a'))), [403, 'node_forbidden'])
+    assert.deepEqual(await refusal(plan(C, reportOf(C, NODES), as('reader'))), [403, 'verb_forbidden'])
+    await plan('stranger@h', reportOf('stranger@h', NODES), as('any'))
+    const { members } = await health(as('reader'))
+    assert.deepEqual(
+      members.map(({ node, report }) => [node, report !== undefined]),
+      [
+        [A, true],
+        [B, false],
+        [C, false],
+      ],
+    )
+  })
+
+  it('is in the TypeScript client', async () => {
+    const { app, run } = start()
+    await run(40, WRONG_COOKIE)
+    const client = createClient({ url: 'http://function.test', topology: 'web', fetch: app.request })
+    const { status, reasons } = await client.health()
+    assert.deepEqual([status, reasons[0].nodes], ['degraded', [C]])
+  })
+
+  it('is a warning a minute while it is degraded, on a host that cannot be scraped', async () => {
+    const { run, log } = start({ ...STATIC, logsFigures: true })
+    const warnings = () => log.lines.filter(({ fields }) => fields.type === 'cluster_degraded')
+    await run(60, WHOLE)
+    assert.equal(warnings().length, 0)
+    await run(150, WRONG_COOKIE)
+    assert.equal(warnings().length, 3)
+    assert.match(warnings()[0].message, /app@n3 is out .*cookie_rejected/)
+    await run(120, WHOLE)
+    assert.equal(warnings().length, 3)
+  })
+
+  it('gets no green tick on the page without members, or from a partial list', async () => {
+    const { run, text } = start()
+    assert.doesNotMatch(await text('/'), /class="[^"]*ok"/)
+    await run(5, WHOLE)
+    assert.doesNotMatch(await text('/'), /verdict ok|"ok">registry/)
+    const empty = start({ ...STATIC, topologies: topologiesOf({ web: { sources: [{ static: { nodes: [] } }] } }) })
+    assert.doesNotMatch(await empty.text('/'), /class="[^"]*ok"/)
+  })
+})
+
+describe('a renewal with a report', () => {
+  it('is written no more often than one without, while nothing changes', async () => {
+    async function countWrites(report: object | undefined): Promise<number> {
+      let writes = 0
+      async function memory(given) {
+        const store = await openMemoryStore(given)
+        async function change(node, decide) {
+          const made = await store.change(node, decide)
+          if (made.write) writes++
+          return made
+        }
+        return { ...store, change }
+      }
+      const { put, clock } = start({ stores: { memory } })
+      for (let second = 0; second < 100; second++) {
+        await put(A, { id: '1', report })
+        clock.pass(1_000)
+      }
+      return writes
+    }
+    assert.equal(await countWrites(reportOf(A, NODES)), await countWrites(undefined))
+  })
+
+  it('does not outlive its incarnation', async () => {
+    const { run, put, health } = start()
+    await run(40, WHOLE)
+    await put(A, { id: '2' })
+    assert.deepEqual((await health()).members[0], { node: A, status: 'unknown' })
+  })
+
+  it('still has a limit of 4 KB for everything else', async () => {
+    const meta = Object.fromEntries([1, 2, 3, 4, 5].map((key) => [key, 'x'.repeat(1_000)]))
+    const response = start().put(A, { id: '1', meta, report: reportOf(A, NODES) })
+    assert.deepEqual(await refusal(response), [413, 'body_too_large'])
+  })
+
+  it('is shortened by the client to the 4 KB that an older function accepts', async () => {
+    const bodies: string[] = []
+    async function fetch(_url, { body }) {
+      bodies.push(body)
+      return Response.json({ ttlMs: 1, revision: '' })
+    }
+    const client = createClient({ url: 'http://function.test', topology: 'web', fetch })
+    const report = reportOf(A, nodesOf(30), () => ({ code: 'x'.repeat(60) }))
+    for (const length of [3_500, 4_050])
+      await client.register({ node: A, id: '1', meta: { m: 'x'.repeat(length) }, report })
+    assert.ok(bodies.every(({ length }) => length <= 4_096))
+    assert.deepEqual(
+      bodies.map((body) => JSON.parse(body).report?.missing.length),
+      [5, undefined],
+    )
+  })
+
+  it('is not replaced by a read of the store that began before it', () => {
+    const reports = createLeaseReports(0)
+    const leaseAt = (at: number) => ({ member: { node: A }, ttlMs: 1, report: { at } })
+    const refill = reports.reread()
+    reports.written(leaseAt(2))
+    refill([leaseAt(1)])
+    assert.equal(reports.reportOf(A).report.at, 2)
+    reports.reread()([])
+    assert.equal(reports.reportOf(A), undefined)
+  })
+})
+
+it('an instance forgets the reports of former members', () => {
+  const reports = createPlanReports()
+  const nodes = nodesOf(100)
+  for (const node of nodes) reports.keep(node, reportOf(node, [node]), { members: [up(node)], now: 0 })
+  assert.ok(nodes.filter((node) => reports.reportOf(node)).length <= 2)
+})

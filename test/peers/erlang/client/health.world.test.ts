@@ -1,0 +1,169 @@
+// Real nodes with the Erlang client register at each host of the discovery function, whose health must name each fault.
+// The times are printed, and not asserted: docs/design/performance.md has them.
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { readFile } from 'node:fs/promises'
+import { describe, it, type TestContext } from 'node:test'
+import { promisify } from 'node:util'
+import { VERSION } from '../../../../runtime/version.ts'
+import { joinReleases } from '../../../support/otp.ts'
+import { missingPrograms } from '../../../support/programs.ts'
+import { itInFullRun } from '../../../support/suites.ts'
+import { soon, until } from '../../../support/until.ts'
+import { createTable, CREDENTIALS } from '../../aws/dynamodb-table.ts'
+import { missingLambda, startLambda } from '../../aws/lambda.ts'
+import { startMoto } from '../../aws/moto.ts'
+import type { Peer } from '../erlang.ts'
+import { filterPackets, type Lab, type LabOptions, labSuite, openLab } from './client-lab.ts'
+import { meshOf } from './erlang-client.ts'
+
+const [OTP] = joinReleases
+const PORT = 9100
+const FLAGS = ['-kernel', 'net_ticktime', '12', 'inet_dist_listen_min', `${PORT}`, 'inet_dist_listen_max', `${PORT}`]
+const POLL_MS = 500
+const HEALTH = '/v1/topologies/web/health'
+
+function configOf(registry: object): { ROLLCALL_CONFIG: string } {
+  return { ROLLCALL_CONFIG: JSON.stringify({ auth: 'none', topologies: { web: { sources: [{ registry }] } } }) }
+}
+
+/** Asks the function in the lab's network. */
+async function readInLab(lab: Lab) {
+  const [program, ...enter] = lab.host(7).enter
+  const { stdout } = await promisify(execFile)(program, [...enter, 'curl', '-sS', '--noproxy', '*', lab.url + HEALTH])
+  return JSON.parse(stdout)
+}
+
+async function stop(peer: Peer): Promise<void> {
+  peer.signal('SIGTERM')
+  await assert.rejects(soon(`${peer.node} to stop`, peer.evaluate('timer:sleep(infinity)')), /ended/)
+}
+
+/** The nodes' requests go to the instances in turn. Without any, the lab runs `rollcall serve`. */
+async function runFaults(t: TestContext, instances: readonly LabOptions['fetch'][] = []): Promise<void> {
+  let calls = 0
+  const fetch = (path: string, init: RequestInit) => instances[calls++ % instances.length](path, init)
+  const lab = await openLab(t, OTP, { ...(instances.length > 0 && { fetch }), flags: FLAGS })
+  const readAll = () =>
+    Promise.all(
+      instances.length > 0 ? instances.map(async (each) => await (await each(HEALTH, {})).json()) : [readInLab(lab)],
+    )
+
+  /** Waits until every instance has this verdict. */
+  async function untilHealth(what: string, expected: RegExp): Promise<void> {
+    const startedAt = performance.now()
+    const seen = new Set<string>()
+    async function fits(): Promise<boolean> {
+      const verdicts = (await readAll()).map(({ status, message }) => `${status}: ${message}`)
+      for (const verdict of verdicts) seen.add(verdict)
+      return verdicts.every((verdict) => expected.test(verdict))
+    }
+    await until(what, fits, { intervalMs: POLL_MS, hint: () => [...seen].join('\n') })
+    t.diagnostic(`${what}: ${Math.round((performance.now() - startedAt) / 1_000)} s`)
+  }
+
+  const peers = await lab.cluster([1, 2, 3, 4])
+  const connected = (what: string) => untilHealth(what, /^connected: All 5 members/)
+  async function join(number: number, cookie?: string): Promise<Peer> {
+    const peer = await lab.boot(number, { cookie })
+    await lab.start(peer, 'join_timeout => 0')
+    return peer
+  }
+
+  const stranger = await join(5, 'another')
+  await untilHealth('wrong cookie', /^degraded: app@10\.77\.0\.5 is out .*cookie_rejected/)
+  assert.equal(await stranger.evaluate('nodes()'), '[]')
+  await stop(stranger)
+  const repaired = await join(5)
+  await connected('wrong cookie repaired')
+  assert.deepEqual(new Set((await readAll())[0].members.map(({ report }) => report.version)), new Set([VERSION]))
+
+  await stop(repaired)
+  // One direction is not enough: the node would dial its peers.
+  const open = filterPackets(lab.host(5), `tcp dport ${PORT} drop; tcp sport ${PORT} drop`)
+  peers.push(await join(5))
+  await untilHealth('closed port', /^degraded: app@10\.77\.0\.5 is out .*port_unreachable/)
+  open()
+  await connected('closed port repaired')
+
+  const heal = lab.split([1, 2], [3, 4, 5])
+  await untilHealth('split', /^degraded: .* split into 3 and 2 members, with \S+1, \S+2 cut off/)
+  heal()
+  await connected('split repaired')
+  await meshOf(peers)
+
+  let isDeployed = false
+  let degraded: object | undefined
+  async function hasEnded(): Promise<boolean> {
+    const healths = await readAll()
+    degraded ??= healths.find(({ status }) => status === 'degraded')
+    return isDeployed && healths.every(({ status }) => status === 'connected')
+  }
+  async function deploy(): Promise<void> {
+    for (const [index, peer] of peers.entries()) {
+      await stop(peer)
+      peers[index] = await join(index + 1)
+      await meshOf(peers)
+    }
+    isDeployed = true
+  }
+  await Promise.all([deploy(), until('the end of the deploy', hasEnded, { intervalMs: POLL_MS / 2 })])
+  assert.equal(JSON.stringify(degraded), undefined)
+}
+
+describe(
+  "a function's health names a wrong cookie, a closed port and a split, and no rolling deploy",
+  labSuite(OTP),
+  () => {
+    const skip = missingPrograms('curl')
+
+    // test/guarantees/ covers this host in the usual run.
+    itInFullRun('on Node.js', { skip }, (t) => runFaults(t))
+
+    itInFullRun('on workerd', { skip }, async (t) => {
+      const { startHarness } = await import('../../../contract/harness.ts')
+      const harness = startHarness(configOf({ store: 'durable-object' }))
+      await harness.listen()
+      t.after(() => harness.close())
+      async function fetch(path: string, init: RequestInit): Promise<Response> {
+        const response = await harness.fetch(path, init)
+        const body = await response.arrayBuffer()
+        return new Response(body.byteLength > 0 ? body : null, {
+          status: response.status,
+          headers: [...response.headers],
+        })
+      }
+      await runFaults(t, [fetch])
+      await until('the warning', () =>
+        harness.getLogs().some(({ message }) => message.includes('"type":"cluster_degraded"')),
+      )
+    })
+
+    it('on two Lambda instances with DynamoDB', {
+      skip: skip || missingLambda() || missingPrograms('moto_server'),
+    }, async (t) => {
+      const moto = await startMoto()
+      t.after(() => moto.kill())
+      await createTable(moto.url, 'leases')
+      const config = configOf({ store: 'dynamodb', table: 'leases', endpoint: moto.url })
+      const environment = { ...config, ...CREDENTIALS, AWS_LAMBDA_LOG_FORMAT: 'JSON' }
+      const instances = [await startLambda(environment), await startLambda(environment)]
+      t.after(() => Promise.all(instances.map((instance) => instance.close())))
+      let calls = 0
+      await runFaults(t, { fetch: (path, init) => instances[calls++ % 2].fetch(path, init) })
+
+      await instances[0].fetch('/"type":"cluster_degraded"}')
+      const stack = await readFile(new URL('../../../../infra/aws/stack.ts', import.meta.url), 'utf8')
+      const filter = new RegExp(/regexValue\('\$\.message', '=', '(.+)'\)/.exec(stack)[1])
+      const events = instances.flatMap((instance) =>
+        instance
+          .logs()
+          .match(/^{.*}$/gm)
+          .map((line) => JSON.parse(line)),
+      )
+      const counted = events.filter(({ message }) => filter.test(message))
+      assert.ok(counted.length > 0)
+      for (const { message } of counted) assert.match(JSON.parse(message).message, /^cluster degraded: /)
+    })
+  },
+)
