@@ -152,8 +152,8 @@ const cronPerNode: Setup = {
         await Promise.all(hosts.map(async (host) => last.set(host, await runJob(site, host))))
       },
       verdict: async ({ node }) => last.get(hostOf(node)),
-      // It takes further runs, each with a process for each node.
-      health: isFull && (() => healthAt(site)),
+      // It takes further runs, and this registry would be partial for its first three minutes.
+      health: isFull && !settings.registry && (() => healthAt(site)),
     }
   },
 }

@@ -111,59 +111,57 @@ async function runFaults(t: TestContext, instances: readonly LabOptions['fetch']
   assert.equal(JSON.stringify(degraded), undefined)
 }
 
-describe(
-  "a function's health names a wrong cookie, a closed port and a split, and no rolling deploy",
-  labSuite(OTP),
-  () => {
-    const skip = missingPrograms('curl')
+describe("a function's health names each fault, and no rolling deploy", labSuite(OTP), () => {
+  const skip = missingPrograms('curl')
 
-    // test/guarantees/ covers this host in the usual run.
-    itInFullRun('on Node.js', { skip }, (t) => runFaults(t))
+  // test/guarantees/ covers this host in the usual run.
+  itInFullRun('on Node.js', { skip }, (t) => runFaults(t))
 
-    itInFullRun('on workerd', { skip }, async (t) => {
-      const { startHarness } = await import('../../../contract/harness.ts')
-      const harness = startHarness(configOf({ store: 'durable-object' }))
-      await harness.listen()
-      t.after(() => harness.close())
-      async function fetch(path: string, init: RequestInit): Promise<Response> {
-        const response = await harness.fetch(path, init)
-        const body = await response.arrayBuffer()
-        return new Response(body.byteLength > 0 ? body : null, {
-          status: response.status,
-          headers: [...response.headers],
-        })
-      }
-      await runFaults(t, [fetch])
-      await until('the warning', () =>
-        harness.getLogs().some(({ message }) => message.includes('"type":"cluster_degraded"')),
-      )
-    })
+  itInFullRun('on workerd', { skip }, async (t) => {
+    const { startHarness } = await import('../../../contract/harness.ts')
+    const harness = startHarness(configOf({ store: 'durable-object' }))
+    await harness.listen()
+    t.after(() => harness.close())
+    async function fetch(path: string, init: RequestInit): Promise<Response> {
+      const response = await harness.fetch(path, init)
+      const body = await response.arrayBuffer()
+      return new Response(body.byteLength > 0 ? body : null, {
+        status: response.status,
+        headers: [...response.headers],
+      })
+    }
+    await runFaults(t, [fetch])
+    await until('the warning', () =>
+      harness.getLogs().some(({ message }) => message.includes('"type":"cluster_degraded"')),
+    )
+  })
 
-    it('on two Lambda instances with DynamoDB', {
-      skip: skip || missingLambda() || missingPrograms('moto_server'),
-    }, async (t) => {
-      const moto = await startMoto()
-      t.after(() => moto.kill())
-      await createTable(moto.url, 'leases')
-      const config = configOf({ store: 'dynamodb', table: 'leases', endpoint: moto.url })
-      const environment = { ...config, ...CREDENTIALS, AWS_LAMBDA_LOG_FORMAT: 'JSON' }
-      const instances = [await startLambda(environment), await startLambda(environment)]
-      t.after(() => Promise.all(instances.map((instance) => instance.close())))
-      let calls = 0
-      await runFaults(t, { fetch: (path, init) => instances[calls++ % 2].fetch(path, init) })
+  it('on two Lambda instances with DynamoDB', {
+    skip: skip || missingLambda() || missingPrograms('moto_server'),
+  }, async (t) => {
+    const moto = await startMoto()
+    t.after(() => moto.kill())
+    await createTable(moto.url, 'leases')
+    const config = configOf({ store: 'dynamodb', table: 'leases', endpoint: moto.url })
+    const environment = { ...config, ...CREDENTIALS, AWS_LAMBDA_LOG_FORMAT: 'JSON' }
+    const instances = [await startLambda(environment), await startLambda(environment)]
+    t.after(() => Promise.all(instances.map((instance) => instance.close())))
+    await runFaults(
+      t,
+      instances.map((instance) => (path, init) => instance.fetch(path, init)),
+    )
 
-      await instances[0].fetch('/"type":"cluster_degraded"}')
-      const stack = await readFile(new URL('../../../../infra/aws/stack.ts', import.meta.url), 'utf8')
-      const filter = new RegExp(/regexValue\('\$\.message', '=', '(.+)'\)/.exec(stack)[1])
-      const events = instances.flatMap((instance) =>
-        instance
-          .logs()
-          .match(/^{.*}$/gm)
-          .map((line) => JSON.parse(line)),
-      )
-      const counted = events.filter(({ message }) => filter.test(message))
-      assert.ok(counted.length > 0)
-      for (const { message } of counted) assert.match(JSON.parse(message).message, /^cluster degraded: /)
-    })
-  },
-)
+    await instances[0].fetch('/"type":"cluster_degraded"}')
+    const stack = await readFile(new URL('../../../../infra/aws/stack.ts', import.meta.url), 'utf8')
+    const filter = new RegExp(/regexValue\('\$\.message', '=', '(.+)'\)/.exec(stack)[1])
+    const events = instances.flatMap((instance) =>
+      instance
+        .logs()
+        .match(/^{.*}$/gm)
+        .map((line) => JSON.parse(line)),
+    )
+    const counted = events.filter(({ message }) => filter.test(message))
+    assert.ok(counted.length > 0)
+    for (const { message } of counted) assert.match(JSON.parse(message).message, /^cluster degraded: /)
+  })
+})
