@@ -116,6 +116,34 @@ describe('the health is unknown', () => {
     assert.equal(cluster.health().status, 'unknown')
   })
 
+  it('while nodes that start together wait for their first dial', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(30, () => ({}))
+    assert.equal(cluster.health().status, 'unknown')
+  })
+
+  it('while a node that has restarted in order reports a connection before its peer does', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(0, WHOLE)
+    cluster.run(20, apart([[C]], NOT_RUNNING), { senders: [A, B] })
+    cluster.run(0, WHOLE, { senders: [C] })
+    assert.equal(cluster.health().status, 'unknown')
+  })
+
+  it('if a node that was slow to start fails one handshake', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(20, apart([[C]], NOT_RUNNING), { senders: [A, B] })
+    cluster.run(0, apart([[C]], { code: 'handshake_closed', unexpected: true }), { senders: [A, B] })
+    assert.equal(cluster.health().status, 'unknown')
+  })
+
+  it('if a member misses more peers than it names', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(0, WHOLE)
+    cluster.send(A, { version: '1', connected: 1, expected: 2, missing: [] })
+    assert.deepEqual(cluster.verdict(), ['unknown', `incomplete_report ${A}`])
+  })
+
   it('after a single report of a fault, however long ago', () => {
     const cluster = createCluster(THREE)
     cluster.run(0, apart([[C]], COOKIE))

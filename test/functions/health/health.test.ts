@@ -9,9 +9,10 @@ import { createLeaseReports } from '../../../functions/registry/lease-reports.ts
 import { metrics } from '../../../functions/routes/metrics.ts'
 import { statusPage } from '../../../functions/routes/status-page.ts'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'
+import { createRowReader } from '../../../functions/stores/row.ts'
 import { portableSources } from '../../../sources/portable.ts'
 import { apart, nodesOf, reportOf, WHOLE, type Wiring } from '../../support/reports.ts'
-import { createScripted, failing, topologiesOf } from '../../support/scripted.ts'
+import { complete, createMemoryLog, createScripted, failing, topologiesOf } from '../../support/scripted.ts'
 import { MEMBERS, refusal, setUp } from '../registry/registry-app.ts'
 
 const HEALTH = '/v1/topologies/web/health'
@@ -124,6 +125,21 @@ describe('the health of a topology', () => {
     assert.deepEqual([response.status, status, reasons[0].code], [200, 'unknown', 'incomplete_list'])
   })
 
+  it('is unknown if the members are outdated, because a lookup has not ended', async () => {
+    const { source, say } = createScripted(complete(...NODES))
+    const { run, health } = start({ ...STATIC, loaders: { static: async () => source }, freshWaitMs: 0 })
+    await run(5, WHOLE)
+    const lookup = Promise.withResolvers<void>()
+    say(() => lookup.promise.then(() => Promise.reject(new Error('ended'))))
+    await run(15, WHOLE)
+    const { reasons } = await health()
+    lookup.resolve()
+    assert.deepEqual(
+      reasons.map(({ code }) => code),
+      ['incomplete_list'],
+    )
+  })
+
   it('needs the read scope, and takes a report only for a listed node that the token may speak for', async () => {
     const entry = (name: string, verbs: string[], nodes = '*') => {
       return { name, sha256: createHash('sha256').update(name).digest('hex'), topologies: '*', verbs, nodes }
@@ -228,6 +244,15 @@ describe('a renewal with a report', () => {
       bodies.map((body) => JSON.parse(body).report?.missing.length),
       [5, undefined],
     )
+  })
+
+  it('keeps its lease if another version has stored a report that this one cannot read', () => {
+    const lease = { member: { node: A, status: 'up', id: '1' }, ttlMs: 1, expiresAt: 2, extendedMs: 0 }
+    const reader = createRowReader({ topology: 'web', context: { log: createMemoryLog() } })
+    assert.deepEqual(reader.lease(A, JSON.stringify({ ...lease, report: { at: 'now' } })), {
+      ...lease,
+      report: undefined,
+    })
   })
 
   it('is not replaced by a read of the store that began before it', () => {
