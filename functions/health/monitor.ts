@@ -30,6 +30,8 @@ const WARNING_INTERVAL_MS = 60_000
 /** Creates the monitor of one app. */
 export function createHealthMonitor({ leaseReportOf, now, log, warns }: MonitorOptions): HealthMonitor {
   const planReports = new Map<TopologyCache, PlanReports>()
+  // The first check waits too, so that it does not slow a cold start.
+  const createdAt = now()
   const checkedAt = new Map<TopologyCache, number>()
   const warnedAt = new Map<TopologyCache, number>()
   const isWithin = (ms: number, at = -Infinity) => Math.abs(now() - at) < ms
@@ -85,7 +87,7 @@ export function createHealthMonitor({ leaseReportOf, now, log, warns }: MonitorO
     },
 
     check(cache) {
-      if (isWithin(CHECK_INTERVAL_MS, checkedAt.get(cache)) || !isCurrent(cache)) return
+      if (isWithin(CHECK_INTERVAL_MS, checkedAt.get(cache) ?? createdAt) || !isCurrent(cache)) return
       checkedAt.set(cache, now())
       of(cache)
     },

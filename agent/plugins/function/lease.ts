@@ -16,7 +16,7 @@ export interface LeaseKeeper {
   announce(signal: AbortSignal, options?: { members?: boolean }): Promise<Listing | undefined>
   /** Renews until `signal`. Resolves when no request is in flight. */
   keep(signal: AbortSignal): Promise<void>
-  /** Renews ahead of time, unless the last renewal has failed. The next regular renewal counts from this one. */
+  /** Renews ahead of time, unless the last renewal has failed and its backoff applies. */
   renewEarly(signal: AbortSignal): Promise<void>
   /** Checks in a listing whether another instance of the node holds the lease now. */
   checkHolder(listing: Listing): void
@@ -103,7 +103,6 @@ export function createLeaseKeeper({
   let leftId: string | undefined
   let failing: string | undefined
   let hasWarned = false
-  let earlyRenewals = 0
   let inFlight: Promise<unknown> = Promise.resolve()
   const isOver = (signal: AbortSignal) => signal.aborted || hasLeft || leftId === id()
 
@@ -182,18 +181,14 @@ export function createLeaseKeeper({
         const latestMs = latest * grantedMs
         // A clock that was set back must not delay the renewal. While another instance holds the lease, nothing is sent.
         const dueMs = Math.min(nextAt - clock.now(), Math.max(latestMs, retryMs))
-        const before = earlyRenewals
         await clock.sleep(isReplaced ? Math.min(latestMs, MAX_RETRY_MS) : dueMs, signal)
-        if (earlyRenewals !== before) await inFlight
-        else if (!signal.aborted) await announce(signal)
+        if (!signal.aborted) await announce(signal)
       }
       await inFlight
     },
 
     async renewEarly(signal) {
-      if (failing !== undefined) return
-      earlyRenewals++
-      await announce(signal)
+      if (failing === undefined) await announce(signal)
     },
 
     checkHolder({ members, asked }) {

@@ -91,10 +91,7 @@ for (const register of [true, false]) {
       await clock.advance(25_000)
       assert.deepEqual((await report()).missing, [])
       sent.length = 0
-      await clock.advance(80_000)
-      // The next renewal counts from the last report.
-      assert.deepEqual(sent, register ? [] : ['POST'])
-      await clock.advance(160_000)
+      await clock.advance(240_000)
       assert.deepEqual(sent, register ? ['PUT', 'PUT'] : ['POST', 'POST', 'POST', 'POST'])
     })
 
