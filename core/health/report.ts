@@ -6,7 +6,7 @@ import type { NodeName } from '../model/node-name.ts'
 
 /** How many missing peers a report names. The counts cover the others. */
 export const MAX_MISSING = 10
-/** While its report changes or has missing peers, a node sends it this often, in ms. The Erlang client does the same. */
+/** While its report changes or has missing peers, a node sends it this often, in ms. So does the Erlang client. */
 export const REPORT_INTERVAL_MS = 5_000
 
 const MAX_TEXT_LENGTH = 64

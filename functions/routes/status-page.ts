@@ -11,7 +11,10 @@ import { listMembers } from './member-list.ts'
 
 const NO_HEALTH = html`<p class="verdict wait">The health could not be read. See the function's log.</p>`
 
-/** The route /: a page with the topologies that the caller may see, and the health, sources and members of each. It asks for a token if the config has one. */
+/**
+ * The route /: a page with the topologies that the caller may see, and the health, sources and members of each. It asks
+ * for a token if the config has one.
+ */
 export const statusPage: ExportedRoute = async (caches, { request, authorization, get }) => {
   // A custom caller may have no request. The page's script then corrects the origin.
   const url = request?.url ?? 'http://localhost/'

@@ -11,7 +11,7 @@ export const FAULTS = {
     apart([nodes.slice(0, nodes.length * 0.4)], { code: 'epmd_unreachable', unexpected: true }),
 } satisfies Record<string, (nodes: string[]) => Wiring>
 
-/** A function whose registered nodes have reported a fault for a while. The last `oldClients` of them send no report. */
+/** A function whose nodes have reported a fault for a while. The last `oldClients` of them send no report. */
 export async function functionOf({ count, fault = 'none', oldClients = 0 }) {
   const { app, clock, put } = setUp({ routes: pageRoutes })
   const nodes = Array.from({ length: count }, (_, index) => `shop@10.0.${index >> 6}.${(index % 64) + 10}`).sort()
