@@ -93,6 +93,7 @@ function describeHealth({ topology, status, message, reasons, members }: HealthD
 
 function describeReport({ report }: MemberHealth): string {
   if (report === undefined) return 'no report'
-  const { connected, expected, ageMs, version } = report
-  return `${connected} of ${expected} peers, reported ${describeDuration(ageMs)} ago, version ${version}`
+  const { connected, expected, ageMs, version, outdated } = report
+  const peers = outdated ? 'peers unknown' : `${connected} of ${expected} peers`
+  return `${peers}, reported ${describeDuration(ageMs)} ago, version ${version}`
 }

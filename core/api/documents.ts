@@ -91,6 +91,7 @@ export const healthDocumentSchema = z.object({
           connected: z.number(),
           expected: z.number(),
           ageMs: z.number(),
+          outdated: z.optional(z.boolean()),
           missing: z.optional(
             z.array(z.object({ node: z.string(), code: z.optional(z.string()), unexpected: z.optional(z.boolean()) })),
           ),

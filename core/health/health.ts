@@ -47,12 +47,14 @@ export interface Health {
 export interface MemberHealth {
   readonly node: NodeName
   readonly status: Health['status'] | 'leaving'
-  /** Its last report, however old. `missing` is absent if the report no longer counts. */
+  /** Its last report, however old. */
   readonly report?: ReportSummary | undefined
 }
 
 interface ReportSummary extends Pick<StoredReport, 'version' | 'connected' | 'expected'> {
   readonly ageMs: number
+  /** The report no longer counts: it is too old, or a later one contradicts it. It then has no `missing`. */
+  readonly outdated?: true
   readonly missing?: readonly MissingPeer[] | undefined
 }
 
@@ -80,9 +82,11 @@ export function deriveHealth(input: HealthInput): Health {
     const report = reportOf(node)?.report
     if (report === undefined) return { node, status: own }
     const { version, connected, expected, at } = report
-    const isDetailed = reporters.has(node) && members.length <= MAX_DETAILED_MEMBERS
-    const missing = isDetailed ? report.missing.map(({ since: _since, ...peer }) => peer) : undefined
-    return { node, status: own, report: { version, connected, expected, ageMs: Math.max(0, now - at), missing } }
+    const summary = { version, connected, expected, ageMs: Math.max(0, now - at) }
+    if (!reporters.has(node)) return { node, status: own, report: { ...summary, outdated: true } }
+    if (members.length > MAX_DETAILED_MEMBERS) return { node, status: own, report: summary }
+    const missing = report.missing.map(({ since: _since, ...peer }) => peer)
+    return { node, status: own, report: { ...summary, missing } }
   }
 
   return {

@@ -35,7 +35,7 @@ function describeMember(row: Row): Html {
   const { node, status, since, health } = row
   const { report } = health ?? {}
   const facts = [
-    report && `${report.connected} of ${report.expected} peers`,
+    report && (report.outdated ? 'peers unknown' : `${report.connected} of ${report.expected} peers`),
     report ? `reported ${describeDuration(report.ageMs)} ago` : 'no report',
     report && `version ${report.version}`,
     since !== undefined && `listed for ${describeDuration(Date.now() - since)}`,

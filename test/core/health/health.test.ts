@@ -172,6 +172,7 @@ describe('a degraded cluster', () => {
       cluster.run(0, WHOLE)
       cluster.run(5, apart([[nodes[0]]], LOST), { senders: nodes.slice(1) })
       assert.deepEqual(cluster.verdict(), ['degraded', `node_out ${nodes[0]} epmd_unreachable`])
+      assert.equal(cluster.health().members[0].report.outdated, true)
     })
   }
 
