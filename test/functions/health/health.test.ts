@@ -126,11 +126,11 @@ describe('the health of a topology', () => {
   })
 
   it('is unknown if the members are outdated, because a lookup has not ended', async () => {
-    const { source, say } = createScripted(complete(...NODES))
-    const { run, health } = start({ ...STATIC, loaders: { static: async () => source }, freshWaitMs: 0 })
+    const scripted = createScripted(complete(...NODES))
+    const { run, health } = start({ ...STATIC, loaders: { static: async () => scripted.source }, freshWaitMs: 0 })
     await run(5, WHOLE)
     const lookup = Promise.withResolvers<void>()
-    say(() => lookup.promise.then(() => Promise.reject(new Error('ended'))))
+    scripted.say(() => lookup.promise.then(() => Promise.reject(new Error('ended'))))
     await run(15, WHOLE)
     const { reasons } = await health()
     lookup.resolve()
