@@ -198,7 +198,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     {
       text: '8 MiB from a discovery function',
       name: 'MAX_BYTES',
-      file: 'clients/typescript/client.ts',
+      file: 'clients/typescript/caller.ts',
       test: 'test/agent/plugins/function/function.test.ts',
     },
     {

@@ -168,7 +168,7 @@ describe('a registration', () => {
     assert.equal(await statusOf('c@h'), 200)
   })
 
-  it('refuses 10 MB at once, with or without a Content-Length, and does not read them', async () => {
+  it('refuses 10 MB with or without a Content-Length, and reads only the 4 MiB that a report may have', async () => {
     const { app, put } = setUp()
     assert.deepEqual(await refusal(put('a@h', `{"id":"${'x'.repeat(10_000_000)}"}`)), [413, 'body_too_large'])
     let pulled = 0
@@ -180,7 +180,7 @@ describe('a registration', () => {
     })
     const init = { method: 'PUT', body: endless, duplex: 'half' }
     assert.deepEqual(await refusal(await app.request(`${MEMBERS}/a@h`, init as RequestInit)), [413, 'body_too_large'])
-    assert.ok(pulled < 20, `${pulled} chunks`)
+    assert.ok(pulled < 4_096 + 20, `${pulled} chunks`)
   })
 
   it('refuses an invalid node name, however it is escaped in the path', async () => {
