@@ -3,7 +3,7 @@
 import * as z from 'zod/mini'
 import type { Added } from '../../core/common/added.ts'
 import { excerpt, firstLine } from '../../core/common/excerpt.ts'
-import { type HealthReport, MAX_MISSING } from '../../core/health/report.ts'
+import type { HealthReport } from '../../core/health/report.ts'
 import { type Member, mergeMembers } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { newestIncarnations } from '../../core/sources/newest-incarnation.ts'
@@ -212,13 +212,13 @@ export function createClient(options: ClientOptions): Client {
 }
 
 /** Shortens the report until the body fits. Otherwise an older function would refuse the whole registration. */
-function registrationBody({ report, ...rest }: Omit<Registration, 'node'>): string {
-  if (report === undefined) return JSON.stringify(rest)
-  for (let count = Math.min(report.missing?.length ?? 0, MAX_MISSING); count >= 0; count--) {
-    const body = JSON.stringify({ ...rest, report: { ...report, missing: report.missing?.slice(0, count) } })
-    if (new TextEncoder().encode(body).length <= MAX_REGISTRATION_BYTES) return body
-  }
-  return JSON.stringify(rest)
+function registrationBody(registration: Omit<Registration, 'node'>): string {
+  const { report, ...rest } = registration
+  const body = JSON.stringify(registration)
+  if (report === undefined || new TextEncoder().encode(body).length <= MAX_REGISTRATION_BYTES) return body
+  const { missing = [] } = report
+  const half = missing.slice(0, missing.length / 2)
+  return registrationBody(missing.length === 0 ? rest : { ...rest, report: { ...report, missing: half } })
 }
 
 /** Returns the known listing with its new age, after a response without a body. */

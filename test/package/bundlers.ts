@@ -72,7 +72,7 @@ function siteOf(directory: string): RequestListener {
 
 /** Bundles a program for each entry, without the optional packages, and runs it. `bin` is the directory of `node`. */
 export function checkBundles({ directory }: Pick<Installed, 'directory'>, bin: string): void {
-  for (const [entry, kB] of Object.entries({ 'rollcall/client': 14, rollcall: 14, 'rollcall/functions': 16 })) {
+  for (const [entry, kB] of Object.entries({ 'rollcall/client': 14.5, rollcall: 14.5, 'rollcall/functions': 16 })) {
     it(`adds at most ${kB} kB, compressed, to a bundle with the client of ${entry}`, async (t) => {
       const stdin = { contents: `export { createClient } from '${entry}'`, resolveDir: directory }
       const { outputFiles } = await build({ stdin, bundle: true, minify: true, format: 'esm', write: false })

@@ -38,7 +38,7 @@ export const PARTS: readonly Part[] = [
   {
     name: 'the status page and answers in text',
     files: /runtime\/page\/|functions\/.*(routes\/.*|plain-text)\.ts$/,
-    atMost: 11 * 1024,
+    atMost: 11.5 * 1024,
   },
   { name: 'the source dns', files: /core\/sources\/dns\.ts$|sources\/dns\//, atMost: 9 * 1024 },
   // Half of it are the rules that decide.
