@@ -387,7 +387,7 @@ function withState({ properties, ...request }: { properties?: object }): object 
 function withReport({ properties, ...request }: { properties?: object }): object {
   const description =
     "The node's connections, for the topology's health. A malformed report is ignored, and a long one is truncated."
-  return { ...request, properties: { ...properties, report: { ...ref('Report'), description } } }
+  return { ...request, properties: { ...properties, report: { anyOf: [ref('Report'), {}], description } } }
 }
 
 function schema(type: z.ZodMiniType, names: object = NAMED): object {
