@@ -18,6 +18,7 @@ import { createFakeLog } from '../support/fakes.ts'
 import { functionOf } from '../support/function-views.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { startBrowser } from '../support/browser.ts'
+import { isFull } from '../support/suites.ts'
 import { controllerOf, viewOf } from '../support/page-views.ts'
 
 const TOKEN = 'the-token-of-this-test'
@@ -166,7 +167,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     await checkScreens(page)
   })
 
-  for (const count of [3, 30, 300]) {
+  for (const count of isFull ? [3, 30, 300] : [3]) {
     it(`of a function with ${count} nodes names the one that is out, draws the mesh, and fits on every screen`, async (t) => {
       const app = await functionOf({ count, fault: 'out' })
       const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false })

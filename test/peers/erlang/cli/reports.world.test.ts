@@ -112,9 +112,9 @@ agent: { listen: "127.0.0.1:${port}", state: state.json }`,
     it('the page', async () => {
       await get('/v1/mesh?fresh')
       const page = await get('/')
-      for (const part of [summary, '4 members, complete']) has(page, part)
+      for (const part of [`${connected} of ${connected + 2}`, '4 members, complete']) has(page, part)
       assert.match(page, new RegExp(MESH_FAULTS))
-      assert.match(page, /(answer|respon)\w*( nodes)?<\/dt><dd class="bad">1</)
+      assert.match(page, /refusing@\S+ \(cookie_rejected\).*data-key="not_registered"><b>stopped@/s)
       assert.match(page, /Pending removals.*unlisted@.*grace period/s)
     })
 

@@ -157,7 +157,8 @@ describe('every reader agrees with the nodes', { concurrency: 2, skip: LAB_TEST.
             connected: healthy,
             readyNodes: inside,
           })
-          for (const text of Object.values(texts)) assert.ok(text.includes(summary), text)
+          for (const text of [texts.status, texts.plan]) assert.ok(text.includes(summary), text)
+          assert.match(texts.page, new RegExp(`</h1>.*\\b${healthy} of ${count}\\b.*</dl>`, 's'))
           assert.equal(metrics.match(/^rollcall_node_outside_timestamp_seconds\{/gm)?.length ?? 0, failing)
           assert.equal(controller.events('formed').length > 0, isFormed)
           if (isFormed && expected.status === 1)

@@ -105,7 +105,7 @@ describe('the reports of the client', { skip: missingPrograms('erl'), concurrenc
     const { evaluate } = await start('a')
     const none = 'rollcall_absence:new([])'
     const dial = (reach: string, before = none, ms = 0) =>
-      `rollcall_absence:dial_failed(b@h, ${reach}, ${ms}, ${before})`
+      `rollcall_absence:dial_failed(b@h, {${reach}, none}, ${ms}, ${before})`
     const after = (reach: string, before = none) => `element(2, ${dial(reach, before)})`
     const delisted = (before: string, members = 'atom_to_binary(node())') =>
       `rollcall_absence:checked([<<"b@h">>], "1", {complete, [${members}]}, ${before})`
