@@ -4,6 +4,7 @@ import { type Caller, createCaller, parsed, topologyUrl } from '../../clients/ty
 import { type HealthDocument, healthDocumentSchema, topologiesDocumentSchema } from '../../core/api/documents.ts'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { excerpt } from '../../core/common/excerpt.ts'
+import { MEMBER_STATUSES } from '../../core/health/health.ts'
 import { visible } from '../../core/model/parse-name.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { baseUrl } from '../../core/sources/base-url.ts'
@@ -15,7 +16,6 @@ type MemberHealth = HealthDocument['members'][number]
 // These fit on one screen. `--json` has everything.
 const MAX_REASONS = 10
 const MAX_MEMBERS = 20
-const ORDER = ['degraded', 'unknown', 'leaving', 'connected']
 // A cold start and the function's own wait for its sources can exceed a client's usual 5 s.
 const TIMEOUT_MS = 10_000
 // The URL of one of the function's routes selects that topology.
@@ -78,7 +78,8 @@ async function readHealth(call: Caller, url: string, topology: string): Promise<
 }
 
 function describeHealth({ topology, status, message, reasons, members }: HealthDocument): string[] {
-  const shown = members.toSorted((a, b) => ORDER.indexOf(a.status) - ORDER.indexOf(b.status)).slice(0, MAX_MEMBERS)
+  const rankOf = (member: MemberHealth) => MEMBER_STATUSES.indexOf(member.status)
+  const shown = members.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, MAX_MEMBERS)
   const width = Math.max(0, ...shown.map(({ node }) => node.length))
   const more = members.length - shown.length
   return [

@@ -95,7 +95,8 @@ export function createCaller(options: CallerOptions): Caller {
   const { readToken, clock = systemClock, retries = RETRIES, timeoutMs = TIMEOUT_MS } = options
   // A browser's fetch fails if it is called as a method of another object.
   const fetchImpl: typeof fetch = options.fetch ?? ((...given) => fetch(...given))
-  // The token is sent in a second header only after a proxy has replaced the first: many access logs redact only Authorization.
+  // The token is sent in a second header only after a proxy has replaced the first: many access logs redact
+  // only Authorization.
   let isAuthorizationReplaced = false
 
   async function call(

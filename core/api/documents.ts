@@ -1,7 +1,7 @@
 // The JSON documents of the discovery function's HTTP API. The server, its OpenAPI description and the clients share these schemas, so they
 // cannot drift apart.
 import * as z from 'zod/mini'
-import { HEALTH_STATUSES } from '../health/health.ts'
+import { HEALTH_STATUSES, MEMBER_STATUSES } from '../health/health.ts'
 import { memberSchema, remarksShape } from '../model/member-schema.ts'
 
 /** The response to `GET /v1/topologies/{t}/members`. Ages are in ms. */
@@ -84,7 +84,7 @@ export const healthDocumentSchema = z.object({
   members: z.array(
     z.object({
       node: z.string(),
-      status: z.enum([...HEALTH_STATUSES, 'leaving']),
+      status: z.enum(MEMBER_STATUSES),
       report: z.optional(
         z.object({
           version: z.string(),

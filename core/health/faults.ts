@@ -7,8 +7,8 @@ import { type Gap, type Reporter, vouchesFor } from './gaps.ts'
 export interface Faults {
   /** The reports that still count. The last report of a node that has died says that all is well. */
   readonly reporters: ReadonlyMap<NodeName, Reporter>
-  /** The nodes that are connected to no other member, each with the gaps that show it. */
-  readonly out: ReadonlyMap<NodeName, readonly Gap[]>
+  /** The nodes that are connected to no other member. */
+  readonly out: ReadonlySet<NodeName>
   /** The sides of a split, largest first, and the gaps between them. Empty if there is none. */
   readonly sides: readonly NodeName[][]
   readonly across: readonly Gap[]
@@ -22,7 +22,7 @@ export function faultsOf(
   current: ReadonlyMap<NodeName, Reporter>,
   faults: readonly Gap[],
 ): Faults {
-  if (faults.length === 0) return { reporters: current, out: new Map(), sides: [], across: [], pairs: [] }
+  if (faults.length === 0) return { reporters: current, out: new Set(), sides: [], across: [], pairs: [] }
   const reporters = new Map(current)
   for (const { from, to, since } of faults) {
     const other = current.get(to)
@@ -37,17 +37,12 @@ export function faultsOf(
   return { reporters, out, sides, across, pairs: rest.filter((gap) => !isAcross(gap)) }
 }
 
-function findOut(reporters: ReadonlyMap<NodeName, Reporter>, faults: readonly Gap[]): Map<NodeName, Gap[]> {
+function findOut(reporters: ReadonlyMap<NodeName, Reporter>, faults: readonly Gap[]): Set<NodeName> {
   const isSeen = createIsSeen(reporters)
   const isGone = (node: NodeName) => !reporters.has(node) && !isSeen(node)
   const isAlone = (node: NodeName) => reporters.get(node)?.connected === 0
-  const out = new Map<NodeName, Gap[]>()
-  for (const gap of faults) {
-    const { from, to } = gap
-    // The last node that runs is alone too, but it is not the one that is out.
-    for (const node of isGone(to) ? [to] : [from, to].filter(isAlone)) append(out, node, gap)
-  }
-  return out
+  // The last node that runs is alone too, but it is not the one that is out.
+  return new Set(faults.flatMap(({ from, to }) => (isGone(to) ? [to] : [from, to].filter(isAlone))))
 }
 
 /** Returns whether any of these reports shows a connection to a member that has no report of its own. */
@@ -84,15 +79,7 @@ function findSides(
     if (partial) return new Map()
     if (firstPeer !== undefined) parents.set(rootOf(node), rootOf(firstPeer))
   }
-  const sides = new Map<NodeName, NodeName[]>()
   const placed = [...members].filter((node) => parents.has(node))
-  return new Map(placed.map((node) => [node, append(sides, rootOf(node), node)]))
-}
-
-/** Adds a value to the list under a key, and returns that list. */
-export function append<Key, Value>(lists: Map<Key, Value[]>, key: Key, value: Value): Value[] {
-  const list = lists.get(key) ?? []
-  list.push(value)
-  lists.set(key, list)
-  return list
+  const sides = [...Map.groupBy(placed, rootOf).values()]
+  return new Map(sides.flatMap((side) => side.map((node) => [node, side])))
 }

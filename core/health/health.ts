@@ -7,11 +7,13 @@ import type { Member, Observation } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
 import { faultsOf } from './faults.ts'
 import { type Gap, gapsOf, type Reporter } from './gaps.ts'
-import { describeDoubts, describeFaults, type Doubt, type HealthReason } from './reasons.ts'
+import { describeUnknown, describeFaults, type UnknownCode, type HealthReason } from './reasons.ts'
 import type { MissingPeer, StoredReport } from './report.ts'
 
 /** The statuses of a cluster. */
 export const HEALTH_STATUSES = ['connected', 'degraded', 'unknown'] as const
+/** The statuses of a member, in the order in which they need an operator. */
+export const MEMBER_STATUSES = ['degraded', 'unknown', 'leaving', 'connected'] as const
 /** Above this many members, the health omits each one's missing peers. It could exceed the size limit of a response. */
 export const MAX_DETAILED_MEMBERS = 1_000
 
@@ -46,7 +48,7 @@ export interface Health {
 /** The health of one member. A member that misses only nodes that are out is `connected`. */
 export interface MemberHealth {
   readonly node: NodeName
-  readonly status: Health['status'] | 'leaving'
+  readonly status: (typeof MEMBER_STATUSES)[number]
   /** Its last report, however old. */
   readonly report?: ReportSummary | undefined
 }
@@ -64,21 +66,22 @@ export function deriveHealth(input: HealthInput): Health {
   const names = new Set(members.filter(({ status }) => status === 'up').map(({ node }) => node))
   const current = reportersOf(names, input)
   const gaps = gapsOf(names, current)
-  const faults = faultsOf(
-    names,
-    current,
-    gaps.filter(({ isFault }) => isFault),
-  )
-  const faultReasons = describeFaults(faults)
+  const confirmed = gaps.filter(({ isFault }) => isFault)
+  const faults = faultsOf(names, current, confirmed)
+  const faultReasons = describeFaults(faults, confirmed)
   const faulty = new Set(faultReasons.flatMap(({ nodes }) => nodes))
   const { reporters } = faults
-  const doubts = doubtsOf(names, { reporters, gaps, faulty, placed: new Set(faults.sides.flat()), reportOf })
-  const reasons = [...faultReasons, ...describeList(names.size, input.outcome), ...describeDoubts(doubts)]
+  const unknown = findUnknown(names, { reporters, gaps, faulty, placed: new Set(faults.sides.flat()), reportOf })
+  const reasons = [...faultReasons, ...describeList(names.size, input.outcome), ...describeUnknown(unknown)]
   const isPartial = input.isPartial || [...current.values()].some(({ partial }) => partial)
 
+  function statusOf(node: NodeName): Health['status'] {
+    if (faulty.has(node)) return 'degraded'
+    return unknown.has(node) ? 'unknown' : 'connected'
+  }
+
   function memberHealth({ node, status }: Member): MemberHealth {
-    const doubtful = doubts.has(node) ? 'unknown' : 'connected'
-    const own = status === 'leaving' ? status : faulty.has(node) ? 'degraded' : doubtful
+    const own = status === 'leaving' ? status : statusOf(node)
     const report = reportOf(node)?.report
     if (report === undefined) return { node, status: own }
     const { version, connected, expected, at } = report
@@ -122,26 +125,26 @@ interface Findings extends Pick<HealthInput, 'reportOf'> {
 }
 
 /** Finds the members that have no fault, and are not known to be connected either. */
-function doubtsOf(names: ReadonlySet<NodeName>, findings: Findings): Map<NodeName, Doubt> {
+function findUnknown(names: ReadonlySet<NodeName>, findings: Findings): Map<NodeName, UnknownCode> {
   const { reporters, gaps, faulty, placed, reportOf } = findings
-  const doubts = new Map<NodeName, Doubt>()
+  const unknown = new Map<NodeName, UnknownCode>()
   for (const { from, to } of gaps) {
     if (faulty.has(from) || faulty.has(to)) continue
     const isFromNew = reporters.get(from)?.connected === 0 && (reporters.get(to)?.connected ?? 0) > 0
-    doubts.set(isFromNew ? from : to, 'pending')
+    unknown.set(isFromNew ? from : to, 'pending')
   }
   for (const node of names) {
-    if (faulty.has(node) || doubts.has(node)) continue
+    if (faulty.has(node) || unknown.has(node)) continue
     const reporter = reporters.get(node)
-    if (reporter === undefined) doubts.set(node, reportOf(node) ? 'old_report' : 'no_report')
-    else if (!reporter.namesAll && !placed.has(node)) doubts.set(node, 'incomplete_report')
+    if (reporter === undefined) unknown.set(node, reportOf(node) ? 'old_report' : 'no_report')
+    else if (!reporter.namesAll && !placed.has(node)) unknown.set(node, 'incomplete_report')
   }
   // All nodes lack a member that they have yet to hear of, so they are named only if that member is not.
-  if (faulty.size + doubts.size > 0) return doubts
+  if (faulty.size + unknown.size > 0) return unknown
   for (const [node, { partial, expectsAll }] of reporters) {
-    if (!partial && !expectsAll) doubts.set(node, 'incomplete_report')
+    if (!partial && !expectsAll) unknown.set(node, 'incomplete_report')
   }
-  return doubts
+  return unknown
 }
 
 function describeList(count: number, outcome: HealthInput['outcome']): HealthReason[] {

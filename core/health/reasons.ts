@@ -1,12 +1,12 @@
 // The reasons why a cluster is not known to be connected, each as one sentence.
 import { listNames } from '../common/excerpt.ts'
 import type { NodeName } from '../model/node-name.ts'
-import { append, type Faults } from './faults.ts'
+import type { Faults } from './faults.ts'
 import type { Gap } from './gaps.ts'
 
 /** Why a cluster is degraded, or why its health is unknown. */
 export interface HealthReason {
-  readonly code: 'node_out' | 'split' | 'pair_apart' | 'no_members' | 'incomplete_list' | keyof typeof UNKNOWN
+  readonly code: 'node_out' | 'split' | 'pair_apart' | 'no_members' | 'incomplete_list' | UnknownCode
   readonly message: string
   /** The members that it is about. For a split, those outside the largest side. */
   readonly nodes: readonly NodeName[]
@@ -34,13 +34,12 @@ const CAUSES = new Map([
   ['connect_failed', 'check the cookie and the distribution port'],
 ])
 
-/** Describes the faults of a cluster. Nodes that are out with the same error share a reason. */
-export function describeFaults({ out, sides, across, pairs }: Faults): HealthReason[] {
-  const byError = new Map<string | undefined, NodeName[]>()
-  for (const [node, gaps] of out) {
-    // The dials to a node say more about it than its own.
-    append(byError, errorOf(gaps.filter(({ to }) => to === node)) ?? errorOf(gaps), node)
-  }
+/** Describes the faults that explain these gaps. Nodes that are out with the same error share a reason. */
+export function describeFaults({ out, sides, across, pairs }: Faults, gaps: readonly Gap[]): HealthReason[] {
+  const dialsTo = Map.groupBy(gaps, ({ to }) => to)
+  const dialsFrom = Map.groupBy(gaps, ({ from }) => from)
+  // The dials to a node say more about it than its own.
+  const byError = Map.groupBy(out, (node) => errorOf(dialsTo.get(node)) ?? errorOf(dialsFrom.get(node)))
   const reasons = Array.from(byError, ([error, nodes]) => {
     const fact = `${listNames(nodes.sort())} ${nodes.length === 1 ? 'is' : 'are'} out of the cluster`
     return withError({ code: 'node_out', message: fact, nodes }, error)
@@ -74,19 +73,21 @@ function withError(reason: HealthReason, error: string | undefined): HealthReaso
   return { ...reason, message: `${reason.message}: ${cause} (${error}).`, error }
 }
 
-function errorOf(gaps: readonly Gap[]): string | undefined {
-  const byCode = new Map<string, Gap[]>()
-  for (const gap of gaps) if (gap.code) append(byCode, gap.code, gap)
+function errorOf(gaps: readonly Gap[] = []): string | undefined {
+  const failed = gaps.filter(({ code }) => code)
+  const byCode = Map.groupBy(failed, ({ code }) => code)
   const [[code] = []] = [...byCode].sort(([, a], [, b]) => b.length - a.length)
   return code
 }
 
-/** Why nothing is known about a member's connections. */
-export type Doubt = keyof typeof UNKNOWN
+/** Why the health of a member is unknown. */
+export type UnknownCode = keyof typeof UNKNOWN
 
-/** Describes the members whose health is unknown, with one reason for each kind of doubt. */
-export function describeDoubts(doubts: ReadonlyMap<NodeName, Doubt>): HealthReason[] {
-  const byCode = new Map<Doubt, NodeName[]>()
-  for (const [node, code] of doubts) append(byCode, code, node)
-  return Array.from(byCode, ([code, nodes]) => ({ code, message: UNKNOWN[code](listNames(nodes)), nodes }))
+/** Describes the members whose health is unknown, with one reason for each code. */
+export function describeUnknown(codes: ReadonlyMap<NodeName, UnknownCode>): HealthReason[] {
+  const byCode = Map.groupBy(codes, ([, code]) => code)
+  return Array.from(byCode, ([code, entries]) => {
+    const nodes = entries.map(([node]) => node)
+    return { code, message: UNKNOWN[code](listNames(nodes)), nodes }
+  })
 }

@@ -1,5 +1,6 @@
 // The members of a topology on the function's status page, each with its last report.
 import type { HealthDocument, MembersDocument } from '../../core/api/documents.ts'
+import { MEMBER_STATUSES } from '../../core/health/health.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { type Html, html } from '../../runtime/page/html.ts'
 import { matcherOf } from '../../runtime/page/search.ts'
@@ -10,14 +11,12 @@ type Row = MembersDocument['members'][number] & { readonly health: MemberHealth 
 // The page reloads every 5 s, so it must stay small. The search finds the other members.
 const MAX_MEMBERS = 100
 const MAX_PEERS = 3
-// What needs an operator comes first.
-const ORDER = ['degraded', 'unknown', 'leaving', 'connected']
 
 /** Lists the members whose name, status, version or meta has the words of `search`. */
 export function listMembers({ members }: MembersDocument, health: HealthDocument | undefined, search: string): Html {
   const matches = matcherOf(search)
   const byNode = new Map(health?.members.map((each) => [each.node, each]))
-  const rankOf = (row: Row) => ORDER.indexOf(row.health?.status ?? 'unknown')
+  const rankOf = (row: Row) => MEMBER_STATUSES.indexOf(row.health?.status ?? 'unknown')
   const found = members
     .map((member): Row => ({ ...member, health: byNode.get(member.node) }))
     .filter((row) => matches([row.node, row.status, row.health?.status, row.health?.report?.version, ...pairsOf(row)]))
