@@ -31,6 +31,8 @@ export interface HealthInput {
   readonly reportOf: (node: NodeName) => KeptReport | undefined
   /** Whether the topology's mesh is partial. A sidecar has its own setting, which its report has. */
   readonly isPartial: boolean
+  /** The topology's `minPeers`, if it is set. */
+  readonly minPeers?: number | undefined
   readonly now: number
 }
 
@@ -72,7 +74,7 @@ export function deriveHealth(input: HealthInput): Health {
   const faulty = new Set(faultReasons.flatMap(({ nodes }) => nodes))
   const { reporters } = faults
   const unknown = findUnknown(names, { reporters, gaps, faulty, placed: new Set(faults.sides.flat()), reportOf })
-  const reasons = [...faultReasons, ...describeList(names.size, input.outcome), ...describeUnknown(unknown)]
+  const reasons = [...faultReasons, ...describeList(names.size, input), ...describeUnknown(unknown)]
   const isPartial = input.isPartial || [...current.values()].some(({ partial }) => partial)
 
   function statusOf(node: NodeName): Health['status'] {
@@ -147,12 +149,16 @@ function findUnknown(names: ReadonlySet<NodeName>, findings: Findings): Map<Node
   return unknown
 }
 
-function describeList(count: number, outcome: HealthInput['outcome']): HealthReason[] {
-  if (outcome === 'complete') {
-    return count > 0 ? [] : [{ code: 'no_members', message: 'No source lists a member that is up.', nodes: [] }]
+function describeList(count: number, { outcome, minPeers = 0 }: HealthInput): HealthReason[] {
+  if (outcome !== 'complete') {
+    const cause = outcome === 'failed' ? 'no source responds' : 'a source is partial or failing'
+    return [{ code: 'incomplete_list', message: `The list of members may be incomplete: ${cause}.`, nodes: [] }]
   }
-  const cause = outcome === 'failed' ? 'no source responds' : 'a source is partial or failing'
-  return [{ code: 'incomplete_list', message: `The list of members may be incomplete: ${cause}.`, nodes: [] }]
+  if (count === 0) return [{ code: 'no_members', message: 'No source lists a member that is up.', nodes: [] }]
+  if (count > minPeers) return []
+  // No node is formed. The others may be starting, or cut off from the function and so no longer listed.
+  const message = `minPeers needs ${minPeers + 1} members, and the sources list ${count}.`
+  return [{ code: 'too_few_members', message, nodes: [] }]
 }
 
 function describeConnected(count: number, isPartial: boolean): string {

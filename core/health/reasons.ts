@@ -6,7 +6,14 @@ import type { Gap } from './gaps.ts'
 
 /** Why a cluster is degraded, or why its health is unknown. */
 export interface HealthReason {
-  readonly code: 'node_out' | 'split' | 'pair_apart' | 'no_members' | 'incomplete_list' | UnknownCode
+  readonly code:
+    | 'node_out'
+    | 'split'
+    | 'pair_apart'
+    | 'no_members'
+    | 'too_few_members'
+    | 'incomplete_list'
+    | UnknownCode
   readonly message: string
   /** The members that it is about. For a split, those outside the largest side. */
   readonly nodes: readonly NodeName[]

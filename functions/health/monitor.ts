@@ -71,6 +71,7 @@ export function createHealthMonitor({ leaseReportOf, now, log, warns }: MonitorO
       outcome: others.length === 0 ? outcome : 'partial',
       reportOf: (node) => leaseReportOf(cache, node) ?? kept?.reportOf(node),
       isPartial: (cache.config.mesh ?? 'full') !== 'full',
+      minPeers: cache.config.policy.minPeers,
       now: now(),
     })
   }

@@ -140,6 +140,20 @@ describe('the health of a topology', () => {
     )
   })
 
+  it('is unknown while there are too few members for minPeers, because no node is formed', async () => {
+    for (const [minPeers, expected] of [
+      [2, []],
+      [3, ['too_few_members']],
+    ]) {
+      const { run, health } = start({ policy: { minPeers } })
+      await run(40, WHOLE)
+      assert.deepEqual(
+        (await health()).reasons.map(({ code }) => code),
+        expected,
+      )
+    }
+  })
+
   it('needs the read scope, and takes a report only for a listed node that the token may speak for', async () => {
     const entry = (name: string, verbs: string[], nodes = '*') => {
       return { name, sha256: createHash('sha256').update(name).digest('hex'), topologies: '*', verbs, nodes }
