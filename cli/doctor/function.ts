@@ -1,11 +1,12 @@
 // The checks of doctor beside the config of a discovery function. It has no node and no cookie, so only the config and
 // the sources can be checked from here.
 import { fieldsOf } from '../../agent/config/yaml.ts'
+import type { ErrorInfo } from '../../core/common/error.ts'
 import { functionWarnings } from '../config/function-warnings.ts'
-import { ASK_THE_FUNCTION } from '../shared/function-config.ts'
+import { ASK_THE_FUNCTION, sourceKindsOf } from '../shared/function-config.ts'
 import { type CommonOptions, loadConfig } from '../shared/load-config.ts'
 import { queryTopologies } from '../shared/query-sources.ts'
-import { attempt, type CheckResult, failed, passed, warned } from './check.ts'
+import { attempt, type CheckResult, failed, failedWith, passed, warned } from './check.ts'
 import { describeObservation } from './sources.ts'
 
 interface FunctionChecks {
@@ -25,19 +26,12 @@ export async function* checkFunction(raw: unknown, options: CommonOptions): Asyn
   const { config: file } = options
   const names = Array.from(JSON.stringify(raw).matchAll(/\$\{(\w+)\}/g), ([, name = '']) => name)
   const unset = [...new Set(names)].filter((name) => process.env[name] === undefined)
-  const recognized = `${file} has no distribution, so it is the config of a discovery function`
-  // A deployed function has its own environment.
-  if (unset.length > 0) {
+  // A deployed function has its own environment. Only `rollcall serve`, which has this one, can query PostgreSQL.
+  if (unset.length > 0 && !sourceKindsOf(raw).includes('postgres')) {
     const { topologies, auth, cors, log } = fieldsOf(raw)
-    const warnings = functionWarnings({ topologies, auth, cors, log }, raw, file)
-    yield {
-      group: 'config',
-      results: [passed(recognized), ...warnings.map(({ code, message }) => warned(message, code))],
-    }
-    yield {
-      group: 'sources',
-      results: [warned(`The sources were not queried. To query them, set ${unset.join(', ')}.`)],
-    }
+    const skipped = warned(`The sources were not queried. To query them, set ${unset.join(', ')}.`)
+    yield describeConfig(file, functionWarnings({ topologies, auth, cors, log }, raw, file))
+    yield { group: 'sources', results: [skipped] }
     yield NODES
     return
   }
@@ -48,14 +42,17 @@ export async function* checkFunction(raw: unknown, options: CommonOptions): Asyn
     yield { group: 'config', results: [failed(error)] }
     return
   }
-  const { warnings = [] } = opened.config
-  yield {
-    group: 'config',
-    results: [passed(recognized), ...warnings.map(({ code, message }) => warned(message, code))],
-  }
+  yield describeConfig(file, opened.config.warnings ?? [])
   const results = await attempt(() => checkSources(opened))
   if (results.length > 0) yield { group: 'sources', results }
   yield NODES
+}
+
+/** A finding with the code `config` is an error: the function would not start. */
+function describeConfig(file: string, findings: readonly ErrorInfo[]): FunctionChecks {
+  const results = findings.map((each) => (each.code === 'config' ? failedWith(each) : warned(each.message, each.code)))
+  const recognized = passed(`${file} has no distribution, so it is the config of a discovery function`)
+  return { group: 'config', results: [recognized, ...results] }
 }
 
 /** Skips the registries, whose store belongs to the running function. */

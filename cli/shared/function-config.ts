@@ -14,7 +14,12 @@ const KINDS = new Set([...Object.keys(functionSourceSchemas), ...Object.keys(aws
 export function isFunctionConfig(raw: unknown, env: NodeJS.ProcessEnv): boolean {
   const { node, distribution, agent, topologies } = fieldsOf(raw)
   if ((node ?? distribution ?? agent) !== undefined || topologies === undefined) return false
-  const sources = Object.values(fieldsOf(topologies)).flatMap((topology) => fieldsOf(topology)['sources'])
-  const kinds = sources.flatMap((source) => Object.keys(fieldsOf(source)))
-  return kinds.every((kind) => KINDS.has(kind)) && findSelf({}, env) === undefined
+  return sourceKindsOf(raw).every((kind) => KINDS.has(kind)) && findSelf({}, env) === undefined
+}
+
+/** The kinds of the sources in a config file that has not been validated. */
+export function sourceKindsOf(raw: unknown): string[] {
+  const topologies = Object.values(fieldsOf(fieldsOf(raw)['topologies']))
+  const sources = topologies.flatMap((topology) => fieldsOf(topology)['sources'])
+  return sources.flatMap((source) => Object.keys(fieldsOf(source)))
 }

@@ -111,6 +111,8 @@ describe("beside a function's config", () => {
   it('doctor does not need the variables of the deployed function', async (t) => {
     const options = await write(t, { registry: { store: 'dynamodb', table: '${A_TABLE_OF_THE_STACK}' } })
     assert.match((await captureOutput(t, () => doctor(options))).join(), /^0,.*set A_TABLE_OF_THE_STACK/s)
+    const invalid = await write(t, { registry: { store: 'dynamodb', table: '${A_TABLE_OF_THE_STACK}', ttl: 'soon' } })
+    assert.match((await captureOutput(t, () => doctor(invalid))).join(), /^1,.*× .*ttl/s)
   })
 
   it('a config with a source that only an agent can query still needs the name of its node', async (t) => {

@@ -192,3 +192,13 @@ test('a reader of /v1/events gets each event as a line, until it closes the conn
   await agent.stop()
   assert.equal(((await ended) as [NodeJS.ErrnoException])[0].code, 'ECONNRESET')
 })
+
+test('an event names its node once, also beside a longer name that begins with it', () => {
+  const status = statusOf(viewOf({ count: 1 }).snapshot(), [])
+  const events = [`${B} did not respond.`, `It cannot reach ${B}0.`].map((message) => {
+    return { type: 'dial_failed', node: B, message, at: status.at }
+  })
+  const [first, second] = describeStatus({ ...status, events }).slice(-2)
+  assert.ok(first.endsWith(`dial_failed  ${B} did not respond.`), first)
+  assert.ok(second.endsWith(`dial_failed  ${B}: It cannot reach ${B}0.`), second)
+})
