@@ -1,8 +1,11 @@
 // Elixir releases with the packed Erlang client go through a cold start and a rolling deploy, against the packed
-// discovery function on each host. Every assertion is about what the application sees.
+// discovery function on each host. The assertions are about what the application sees, and the function's health must
+// agree with it at the end.
 import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
+import { promisify } from 'node:util'
 import { missingLambda } from '../peers/aws/lambda.ts'
 import { CLIENT_APP, printed, stateOf } from '../peers/elixir/client-app.ts'
 import { type BuiltRelease, buildRelease, ELIXIR_OTP, type RunningRelease } from '../peers/elixir/releases.ts'
@@ -42,12 +45,28 @@ describe('a rolling deploy with the Erlang client keeps one singleton, all conne
     // The usual run tests the client behind Lambda in test/peers/erlang/client/function-hosts.world.test.ts.
     if (deploy === deployLambda && !isFull) continue
     it(`against ${name}`, { skip }, async (t) => {
-      const cluster = await openCluster(t, release, await deploy(t, installed))
+      const deployed = await deploy(t, installed)
+      const cluster = await openCluster(t, release, deployed)
       await coldStart(t, cluster)
       for (let count = 0; count < SIZE; count++) await replaceOldest(cluster)
+      await untilConnected(deployed, cluster)
     })
   }
 })
+
+/** Waits until the packed `status --url` names exactly the running releases, and exits with 0. */
+async function untilConnected({ url, token }: Deployed, { running }: Cluster): Promise<void> {
+  const cli = join(installed.root, 'dist/agent/cli.js')
+  const env = { ...process.env, ROLLCALL_TOKEN: token }
+  let stdout = ''
+  async function isConnected(): Promise<boolean> {
+    ;({ stdout } = await promisify(execFile)(process.execPath, [cli, 'status', '--url', url], { env }))
+    return true
+  }
+  await until('the health to be connected', isConnected, { intervalMs: 2_000 })
+  const connected = Array.from(stdout.matchAll(/^ {2}connected {2}(\S+)/gm), ([, node]) => node)
+  assert.equal(connected.toSorted().join(), namesOf(running))
+}
 
 /** Nodes that start together may not find each other at first, so only the end of a cold start is asserted. */
 async function coldStart(t: TestContext, cluster: Cluster): Promise<void> {

@@ -83,6 +83,7 @@ export const DEPLOYS: readonly Scenario[] = [
   },
   {
     name: 'wrong cookie, corrected',
+    alsoWithRegistry: true,
     slowIn: ['cron per node'],
     nodes: [1, 2],
     async run(cluster, expect) {

@@ -104,6 +104,7 @@ export const FAULTS: readonly Scenario[] = [
   {
     name: 'new node that cannot reach a member',
     slowIn: ['cron', 'cron per node'],
+    alsoWithRegistry: true,
     nodes: [2, 3, 4],
     async run(cluster, expect) {
       const heal = cluster.split([1], [4])
