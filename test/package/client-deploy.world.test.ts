@@ -65,7 +65,7 @@ async function untilConnected({ url, token }: Deployed, { running }: Cluster): P
   }
   await until('the health to be connected', isConnected, { intervalMs: 2_000 })
   const connected = Array.from(stdout.matchAll(/^ {2}connected {2}(\S+)/gm), ([, node]) => node)
-  assert.equal(connected.toSorted().join(), namesOf(running))
+  assert.deepEqual(new Set(connected), new Set(running.map(({ node }) => node)))
 }
 
 /** Nodes that start together may not find each other at first, so only the end of a cold start is asserted. */
