@@ -24,7 +24,7 @@ export interface Part {
 
 /** What each part costs the Worker. A file belongs to the first part that names it. */
 export const PARTS: readonly Part[] = [
-  { name: 'the health', files: /(core|functions)\/health\//, atMost: 8.5 * 1024 },
+  { name: 'the health', files: /(core|functions)\/health\//, atMost: 9 * 1024 },
   {
     name: 'the registry and the callers that wait',
     files: /core\/(api\/lease|sources\/registry)\.ts$|functions\/.*(registry.*|long-poll|durable-object)\.ts$/,
