@@ -2,16 +2,10 @@
 //
 // The discovery function queries the sources on behalf of many nodes, and can keep a registry where nodes register themselves. api/ has the routes,
 // http/ authentication and the formats, cache/ the cached source responses, registry/ and stores/ the leases. node.ts, lambda-host.ts and
-// worker-host.ts put these together for one platform each.
-export {
-  type CompatAppOptions as AppOptions,
-  type CompatCacheOptions as TopologyCacheOptions,
-  type CompatCaller as RouteCaller,
-  type CompatRoute as Route,
-  createCompatApp as createApp,
-  createCompatCache as createTopologyCache,
-  createCompatReadOnlyApp as createReadOnlyApp,
-} from './deprecated.ts'
+// worker-host.ts put these together for one platform each, and library/ for a program's own host.
+export { createApp, createReadOnlyApp } from './library/app.ts'
+export { createTopologyCache, type TopologyCacheOptions } from './library/cache.ts'
+export type { AppOptions, Route, RouteCaller } from './library/options.ts'
 export type { CustomCache as TopologyCache } from './cache/public-types.ts'
 export { type Bindings, type Owner } from './api/context.ts'
 export type { SourceLoaders } from './cache/cached-source.ts'
@@ -39,9 +33,9 @@ export { stores } from './stores/index.ts'
 export type { StoredLeases, LeaseStore, OpenStore, StoreOptions, Stores } from './stores/store.ts'
 // Only for programs that were written for the first release.
 export {
-  /** @deprecated Use `createTopologyCache`. */ createCompatCache as createObserver,
-  /** @deprecated Use `TopologyCacheOptions`. */ type CompatCacheOptions as ObserverOptions,
-} from './deprecated.ts'
+  /** @deprecated Use `createTopologyCache`. */ createTopologyCache as createObserver,
+  /** @deprecated Use `TopologyCacheOptions`. */ type TopologyCacheOptions as ObserverOptions,
+} from './library/cache.ts'
 export type {
   /** @deprecated Use `TopologyCache`. */ Observer,
   /** @deprecated Use `MembersSnapshot`. */ View,

@@ -7,7 +7,7 @@ import { RollcallError } from '../core/common/error.ts'
 import type { HostPort } from '../core/common/host-port.ts'
 import { isLoopback } from '../core/model/node-name.ts'
 import type { FunctionConfig } from '../core/config/function-config.ts'
-import { createApp } from './api/app.ts'
+import { buildApp } from './api/app.ts'
 import { createConsoleLog } from '../runtime/console-log.ts'
 import { createListeningSource } from './cache/listening-source.ts'
 import { description, pageRoutes, readiness } from './routes/host-routes.ts'
@@ -83,7 +83,7 @@ async function start(options: ServeOptions, sqlite: SqliteStores): Promise<Serve
     throw new RollcallError('auth_not_configured', message)
   }
   const ending = new AbortController()
-  const app = createApp({
+  const app = buildApp({
     topologies: chooseStores(config.topologies, { sqlite, log }),
     auth: config.auth ?? 'none',
     cors: config.cors,

@@ -1,7 +1,7 @@
 // Extracts and validates the part of a config that a discovery function uses. The Lambda and Worker checks share it.
 import { configError } from '../../core/schema/errors.ts'
 import type { FunctionConfig } from '../../core/config/function-config.ts'
-import { type AppOptions, createApp } from '../../functions/api/app.ts'
+import { type AppOptions, buildApp } from '../../functions/api/app.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
 
 /** A config as written in the file, with each `${NAME}` unresolved. */
@@ -37,7 +37,7 @@ export function validateFunction(
     const advice = `To deploy a discovery function, add ${missingForFunction(topologies)}. Use auth: none to allow every caller.`
     throw configError(file, [], `missing section auth. ${advice}`)
   }
-  createApp({ ...host, stores: { [store]: unopened }, topologies, auth, log: createConsoleLog('silent') })
+  buildApp({ ...host, stores: { [store]: unopened }, topologies, auth, log: createConsoleLog('silent') })
 }
 
 /** What a config without `auth` lacks for a discovery function. One written for an agent usually lacks a basename too, so one message names both. */

@@ -1,5 +1,5 @@
 // The optional half of the HTTP API: registration, long polling, and forwarding to the instance that owns a topology (a Durable Object).
-// `createReadOnlyApp` replaces it with a stub.
+// `buildReadOnlyApp` replaces it with a stub.
 import type { Hono } from 'hono'
 import type { TopologyConfig } from '../../core/config/config.ts'
 import type { KeptReport } from '../../core/health/health.ts'

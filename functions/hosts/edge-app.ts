@@ -3,7 +3,7 @@
 import type { Hono } from 'hono'
 import { RollcallError } from '../../core/common/error.ts'
 import { parseFunctionConfig } from '../../core/config/function-config.ts'
-import { type AppOptions, createApp, type HostOptions } from '../api/app.ts'
+import { type AppOptions, buildApp, type HostOptions } from '../api/app.ts'
 import { type Bindings } from '../api/context.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
 import { problem } from '../http/problem.ts'
@@ -35,7 +35,7 @@ export function createEdgeApp(
     const origin = { file: 'ROLLCALL_CONFIG', env }
     const raw = read(env.ROLLCALL_CONFIG)
     const { log, ...config } = parseFunctionConfig(raw, origin, sources)
-    return createApp({
+    return buildApp({
       ...options,
       ...config,
       warnings: warningsOf?.(raw),
@@ -46,7 +46,7 @@ export function createEdgeApp(
     if (!(error instanceof RollcallError)) throw error
     const log = createConsoleLog('error')
     log.error({ code: error.code }, error.message)
-    return createApp({ ...options, topologies: {}, log, guard: refuse })
+    return buildApp({ ...options, topologies: {}, log, guard: refuse })
   }
 }
 

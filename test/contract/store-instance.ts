@@ -2,7 +2,7 @@ import type { Claim } from '../../core/api/lease.ts'
 import type { StoredReport } from '../../core/health/report.ts'
 import type { Observation } from '../../core/model/member.ts'
 import { parseFunctionConfig, type TopologyConfig } from '../../core/config/function-config.ts'
-import { createApp } from '../../functions/api/app.ts'
+import { buildApp } from '../../functions/api/app.ts'
 import { createRegistry } from '../../functions/registry/registry.ts'
 import type { Stores } from '../../functions/stores/store.ts'
 
@@ -66,7 +66,7 @@ export function createFunction(
   maxMembers = MANY_MEMBERS,
 ): typeof fetch {
   const topologies = configOf(topology, { registry: { ttl: '10m', ...registry } }, maxMembers)
-  const app = createApp({ topologies, auth: 'none', loaders: {}, stores, log })
+  const app = buildApp({ topologies, auth: 'none', loaders: {}, stores, log })
   return async (url, init) => await app.fetch(new Request(url, init))
 }
 

@@ -8,7 +8,7 @@ import { defaultPolicy } from '../../core/model/policy.ts'
 import { parseState } from '../../core/plan/state-schema.ts'
 import { membersDocumentSchema } from '../../core/api/documents.ts'
 import { createFunctionSource } from '../../agent/plugins/function/source.ts'
-import { createApp } from '../../functions/api/app.ts'
+import { buildApp } from '../../functions/api/app.ts'
 import { complete, createClock, createMemoryLog, createScripted, topologiesOf } from '../support/scripted.ts'
 import members from './first-version/members.json' with { type: 'json' }
 import schema from './first-version/members.schema.json' with { type: 'json' }
@@ -63,7 +63,7 @@ test('an agent of the first version can read the responses of a function', async
   const said = { holdsMs: 60_000, most: 8, reason: 'NXDOMAIN for AAAA app.test', code: 'dns_nxdomain' }
   const { source } = createScripted(async (context) => ({ ...(await complete(node(1))(context)), ...said }))
   const topologies = topologiesOf({ web: { sources: [{ static: { nodes: [] } }] } })
-  const app = createApp({ topologies, auth: 'none', loaders: { static: async () => source }, now, log: quiet })
+  const app = buildApp({ topologies, auth: 'none', loaders: { static: async () => source }, now, log: quiet })
   const document = membersDocumentSchema.parse(await (await app.request('/v1/topologies/web/members')).json())
   assert.deepEqual(Object.keys(document.sources[0] ?? {}).sort(), [
     'ageMs',

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { describe, test } from 'node:test'
 import { parseConfig } from '../../../core/config/config.ts'
-import { type AppOptions, createApp } from '../../../functions/api/app.ts'
+import { type AppOptions, buildApp } from '../../../functions/api/app.ts'
 import { metrics } from '../../../functions/routes/metrics.ts'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { createClient } from '../../../clients/typescript/client.ts'
@@ -23,7 +23,7 @@ function start(settings = {}, options: Partial<AppOptions> = {}) {
     web: { sources: [{ static: { nodes: [] } }, { registry: { ttl: '30s' } }] },
     jobs: { sources: [] },
   }
-  const app = createApp({
+  const app = buildApp({
     ...parseConfig({ topologies, auth: 'none', ...settings }, { file: 'test', env: {} }),
     log,
     now: clock.now,

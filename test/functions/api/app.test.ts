@@ -10,7 +10,7 @@ import {
   problemSchema,
   topologiesDocumentSchema,
 } from '../../../core/api/documents.ts'
-import { type AppOptions, createApp, createReadOnlyApp } from '../../../functions/api/app.ts'
+import { type AppOptions, buildApp, buildReadOnlyApp } from '../../../functions/api/app.ts'
 import { description, readiness } from '../../../functions/routes/host-routes.ts'
 import openapi from '../../../functions/public/openapi.json' with { type: 'json' }
 import {
@@ -31,7 +31,7 @@ function setUp(options: Partial<AppOptions> & { patience?: number } = {}) {
   const log = createMemoryLog()
   const scripted = createScripted(complete('a@h', 'b@h'))
   const sources = [{ static: { nodes: [] } }]
-  const app = createApp({
+  const app = buildApp({
     topologies: topologiesOf({ web: { sources }, secretplan: { sources } }),
     auth: 'none',
     loaders: { static: async () => scripted.source },
@@ -588,7 +588,7 @@ describe('the app', () => {
 it('an app that only reads serves members and plans, has no long polling, and takes no registration', async () => {
   const { scripted, log } = setUp()
   const given = { auth: 'none', loaders: { static: async () => scripted.source }, log } as const
-  const app = createReadOnlyApp({
+  const app = buildReadOnlyApp({
     ...given,
     topologies: topologiesOf({ web: { sources: [{ static: { nodes: [] } }] } }),
   })
@@ -599,5 +599,5 @@ it('an app that only reads serves members and plans, has no long polling, and ta
   const put = await app.request(`${members}/a@h`, { method: 'PUT', body: '{"id":"1"}' })
   assert.equal((await problemOf(put)).code, 'method_not_allowed')
   const registered = topologiesOf({ web: { sources: [{ registry: {} }] } })
-  assert.throws(() => createReadOnlyApp({ ...given, topologies: registered }), { code: 'config' })
+  assert.throws(() => buildReadOnlyApp({ ...given, topologies: registered }), { code: 'config' })
 })

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { type ClientRequest, request } from 'node:http'
 import { describe, it, type TestContext } from 'node:test'
 import { AnyCodeError } from '../../../core/common/error.ts'
-import { createApp } from '../../../functions/api/app.ts'
+import { buildApp } from '../../../functions/api/app.ts'
 import { serve } from '../../../functions/node.ts'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { parseConfig } from '../../../core/config/config.ts'
@@ -24,7 +24,7 @@ function setUp(t: TestContext, { policy = {}, interval = '5s' }: { policy?: obje
   const clock = createClock()
   const scripted = createScripted(complete('s@h'))
   const ending = new AbortController()
-  const app = createApp({
+  const app = buildApp({
     topologies: topologiesOf({ web: { interval, sources: [{ static: { nodes: [] } }, { registry: {} }], policy } }),
     auth: 'none',
     loaders: { static: async () => scripted.source },
@@ -70,7 +70,7 @@ describe('a long poll whose next query is too far away for a timer', () => {
     it(`sets no timer that fires at once: a topology ${name}`, async (t) => {
       const ending = new AbortController()
       const options = { auth: 'none', loaders: {}, stores: { memory: openMemoryStore }, log: createMemoryLog() }
-      const app = createApp({ ...options, topologies: topologiesOf({ web }), longPoll: ending.signal })
+      const app = buildApp({ ...options, topologies: topologiesOf({ web }), longPoll: ending.signal })
       const headers = { 'if-none-match': (await app.request(MEMBERS)).headers.get('etag') }
       const { mock } = t.mock.method(globalThis, 'setTimeout')
       const waiting = app.request(`${MEMBERS}?wait=25s`, { headers })

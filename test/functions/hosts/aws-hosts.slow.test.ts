@@ -4,7 +4,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
 import { awsSources } from '../../../core/sources/aws-sources.ts'
 import { parseFunctionConfig, functionSourceSchemas } from '../../../core/config/function-config.ts'
-import { createApp } from '../../../functions/api/app.ts'
+import { buildApp } from '../../../functions/api/app.ts'
 import { createHandler } from '../../../functions/lambda-host.ts'
 import { stores } from '../../../functions/stores/index.ts'
 import { createTopologyCache } from '../../../functions/cache/topology-cache.ts'
@@ -93,7 +93,7 @@ describe('a host', { timeout: 600_000 }, () => {
     ] as const) {
       const registry = { store: 'dynamodb', table: 't', region: 'eu-west-1', endpoint: url, caFile }
       const config = parseFunctionConfig({ ...withSources({ registry }), auth: 'none' }, { file: 'test', env: {} })
-      const app = createApp({ ...config, loaders: portableSources, stores, transports, log: createMemoryLog() })
+      const app = buildApp({ ...config, loaders: portableSources, stores, transports, log: createMemoryLog() })
       const { status } = await app.fetch(new Request('http://app/v1/topologies/web/members'))
       assert.deepEqual([status, asked()], [count === 0 ? 503 : 200, count])
     }
@@ -111,7 +111,7 @@ describe('a host', { timeout: 600_000 }, () => {
     })
     const registry = { store: 'dynamodb', table: 't', region: 'eu-west-1', endpoint: url }
     const config = parseFunctionConfig({ ...withSources({ registry }), auth: 'none' }, origin)
-    const app = createApp({ ...config, loaders: portableSources, stores, transports, log: createMemoryLog() })
+    const app = buildApp({ ...config, loaders: portableSources, stores, transports, log: createMemoryLog() })
     const address = 'http://app/v1/topologies/web/members/app@10.0.0.1'
     const { status } = await app.fetch(new Request(address, { method: 'PUT', body: '{"id":"a"}' }))
     assert.deepEqual([status, faults], [200, []])

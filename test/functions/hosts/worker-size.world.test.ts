@@ -41,7 +41,7 @@ describe('the bundle of the worker', () => {
 
   it('has only the parts that its program imports, in each combination', async () => {
     const imports: readonly [file: string, from: string][] = [
-      ['functions/api/registry-app.ts', "{ createApp } from './api/app.ts'"],
+      ['functions/api/registry-app.ts', "{ buildApp } from './api/app.ts'"],
       ['sources/http.ts', "{ createHttpSource } from '../sources/http.ts'"],
       ['sources/dns/edge-source.ts', "{ edgeDnsSource } from '../sources/dns/edge-source.ts'"],
       ['functions/routes/status-page.ts', "{ statusPage } from './routes/status-page.ts'"],
@@ -49,7 +49,7 @@ describe('the bundle of the worker', () => {
     const resolveDir = fileURLToPath(new URL('../../../functions', import.meta.url))
     for (let combination = 0; combination < 2 ** imports.length; combination++) {
       const chosen = imports.filter((_, index) => combination & (1 << index))
-      const contents = ["{ createReadOnlyApp } from './api/app.ts'", ...chosen.map(([, from]) => from)]
+      const contents = ["{ buildReadOnlyApp } from './api/app.ts'", ...chosen.map(([, from]) => from)]
       const stdin = { contents: contents.map((from) => `export ${from}`).join('\n'), resolveDir }
       const { metafile: made } = await build({ ...WORKER_BUNDLE, entryPoints: [], stdin })
       const bytes = ownParts(partsOf(made)).reduce((sum, [, size]) => sum + size, 0)

@@ -4,7 +4,7 @@ import { describe, it } from 'node:test'
 import type { AuthEntry } from '../../../core/config/config.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import { parseFunctionConfig } from '../../../core/config/function-config.ts'
-import { createApp } from '../../../functions/api/app.ts'
+import { buildApp } from '../../../functions/api/app.ts'
 import { authorize, createAuthenticate } from '../../../functions/http/auth.ts'
 import { description, pageRoutes, readiness } from '../../../functions/routes/host-routes.ts'
 import { metrics } from '../../../functions/routes/metrics.ts'
@@ -125,7 +125,7 @@ describe('a token with only the register scope', () => {
   const MEMBERS = '/v1/topologies/web/members'
 
   function createCaller(verbs: AuthEntry['verbs']) {
-    const app = createApp({
+    const app = buildApp({
       topologies: topologiesOf({ web: { sources: [{ static: { nodes: [] } }, { registry: { store: 'memory' } }] } }),
       auth: [entry({ verbs, nodes: 'job@*' })],
       loaders: { static: async () => createScripted(complete('other@10.0.0.7')).source },

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RollcallError } from '../../../core/common/error.ts'
 import type { Plan } from '../../../core/plan/types.ts'
-import { createApp } from '../../../functions/api/app.ts'
+import { buildApp } from '../../../functions/api/app.ts'
 import { prefersText } from '../../../functions/http/plain-text.ts'
 import {
   complete,
@@ -18,7 +18,7 @@ const TEXT = { accept: 'text/plain' }
 function setUp(name = 'static', longPoll?: AbortSignal) {
   const clock = createClock()
   const scripted = createScripted(complete('a@h', { node: 'b@h', status: 'leaving', id: 'i-1\nmember x@h up' }))
-  const app = createApp({
+  const app = buildApp({
     topologies: topologiesOf({ web: { sources: [{ static: { name, nodes: [] } }] } }),
     auth: 'none',
     loaders: { static: async () => scripted.source },

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ringNeighbours } from '../../../core/plan/partial-mesh.ts'
-import { createApp } from '../../../functions/api/app.ts'
+import { buildApp } from '../../../functions/api/app.ts'
 import {
   complete,
   createClock,
@@ -16,7 +16,7 @@ const OTHERS = ['b@h', 'c@h', 'd@h', 'e@h']
 function setUp(topology: object = {}) {
   const clock = createClock()
   const scripted = createScripted(complete('a@h', ...OTHERS))
-  const app = createApp({
+  const app = buildApp({
     topologies: topologiesOf({ web: { sources: [{ static: { nodes: [] } }], ...topology } }),
     auth: 'none',
     loaders: { static: async () => scripted.source },

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { createApp } from '../../../functions/api/app.ts'
+import { buildApp } from '../../../functions/api/app.ts'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { createClock, createMemoryLog, topologiesOf } from '../../support/scripted.ts'
 import { MEMBERS } from './registry-app.ts'
@@ -25,7 +25,7 @@ function setUp({ topology = {}, ...options } = {}) {
   let state
 
   function instance() {
-    const app = createApp({ ...shared, ...options })
+    const app = buildApp({ ...shared, ...options })
     const ask = (connected, headers) =>
       app.request('/v1/topologies/web/plan', {
         method: 'POST',

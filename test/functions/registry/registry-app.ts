@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { membersDocumentSchema, problemSchema } from '../../../core/api/documents.ts'
-import { type AppOptions, createApp } from '../../../functions/api/app.ts'
+import { type AppOptions, buildApp } from '../../../functions/api/app.ts'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { createClock, createMemoryLog, topologiesOf } from '../../support/scripted.ts'
 
@@ -10,7 +10,7 @@ export const MEMBERS = '/v1/topologies/web/members'
 export function setUp({ policy = {}, interval = '5s', ...options }: Partial<AppOptions> & Setting = {}) {
   const clock = createClock()
   const log = createMemoryLog()
-  const app = createApp({
+  const app = buildApp({
     topologies: topologiesOf({ web: { interval, sources: [{ registry: {} }], policy } }),
     auth: 'none',
     loaders: {},

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import type { Config } from '../../../core/config/config.ts'
 import { up } from '../../../core/model/member.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
-import { createApp } from '../../../functions/api/app.ts'
+import { buildApp } from '../../../functions/api/app.ts'
 import { pageRoutes } from '../../../functions/routes/host-routes.ts'
 import { ASSETS } from '../../../runtime/page/assets.ts'
 import { statusPage } from '../../../functions/routes/status-page.ts'
@@ -28,7 +28,7 @@ function appWith(auth: Config['auth'], source = strange) {
     policy: { ...defaultPolicy },
     sources: [{ id: 'dns', kind: 'static', options: {} }],
   }
-  return createApp({
+  return buildApp({
     topologies: { web: topology, secret: topology },
     auth,
     loaders: { static: async () => source },
@@ -67,7 +67,7 @@ test('of a large topology the page lists 100 members, and the search finds the o
 })
 
 test('a member has its age and its meta, and the search finds it by them', async () => {
-  const app = createApp({
+  const app = buildApp({
     topologies: topologiesOf({ web: { sources: [{ registry: {} }] } }),
     auth: 'none',
     loaders: {},

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { parseConfig } from '../../../core/config/config.ts'
 import { membersDocumentSchema } from '../../../core/api/documents.ts'
-import { createApp } from '../../../functions/api/app.ts'
+import { buildApp } from '../../../functions/api/app.ts'
 import { staticSource } from '../../../sources/static.ts'
 
 const log = { debug() {}, info() {}, warn() {}, error() {} }
@@ -12,7 +12,7 @@ describe('the function, on any host that speaks fetch', () => {
   const { topologies, auth } = parseConfig(config, { file: 'rollcall.yaml', env: {} })
 
   test('lists the members of a topology', async () => {
-    const app = createApp({ topologies, auth, log, loaders: { static: async () => staticSource } })
+    const app = buildApp({ topologies, auth, log, loaders: { static: async () => staticSource } })
     const response = await app.fetch(new Request('http://localhost/v1/topologies/web/members'))
     assert.equal(response.status, 200)
     const { outcome, members } = membersDocumentSchema.parse(await response.json())

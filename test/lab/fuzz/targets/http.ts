@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { parseFunctionConfig } from '../../../../core/config/function-config.ts'
-import { createApp } from '../../../../functions/api/app.ts'
+import { buildApp } from '../../../../functions/api/app.ts'
 import { portableSources } from '../../../../sources/portable.ts'
 import { stores } from '../../../../functions/stores/index.ts'
 import type { Target } from '../target.ts'
@@ -42,7 +42,7 @@ export function httpTarget(): Target {
   let planned = 0
   const failures: unknown[] = []
   const noting = { ...log, error: (fields: object) => failures.push(fields) }
-  const app = createApp({ topologies, auth, loaders: portableSources, stores, log: noting, now: () => time })
+  const app = buildApp({ topologies, auth, loaders: portableSources, stores, log: noting, now: () => time })
 
   async function ask({
     method,
