@@ -12,6 +12,8 @@ updates:
       # Version 15 no longer supports Node.js 20.
       - dependency-name: commander
         update-types: [version-update:semver-major]
+      # The tests of the oldest versions that a program may have.
+      - dependency-name: '*-oldest'
     groups:
       small:
         update-types: [minor, patch]

@@ -63,7 +63,12 @@ function hasPackages(directory, sections) {
   const manifest = readJson(join(directory, 'package.json'))
   return sections
     .flatMap((section) => Object.entries(manifest[section]))
-    .every(([name, version]) => readJson(join(modules, name, 'package.json'))?.version === version)
+    .every(([name, pinned]) => readJson(join(modules, name, 'package.json'))?.version === versionIn(pinned))
+}
+
+/** An alias is pinned as `npm:hono@4.0.0`. */
+function versionIn(pinned) {
+  return pinned.replace(/^npm:.*@/, '')
 }
 
 function readJson(file) {

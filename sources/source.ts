@@ -2,12 +2,12 @@
 // is decided by `plan()`. The rule that every source must keep is that a failure never looks like an empty list; test/contract/source-contract.ts
 // checks it. This directory has the sources that discovery functions can run too, `agent/plugins/` has those that need an agent, and `core/sources/`
 // has the options and the pure parsers of both.
-import type * as z from 'zod/mini'
 import { describeError, RollcallError } from '../core/common/error.ts'
 import type { Member, Observation } from '../core/model/member.ts'
 import type { NodeName } from '../core/model/node-name.ts'
 import type { SystemResolver } from '../runtime/dns/resolv-conf.ts'
 import type { Log } from '../runtime/log.ts'
+import type { Schema } from './program-zod.ts'
 
 /** What rollcall passes to a source: the name of this node, the clock, the log and the network. */
 export interface SourceContext {
@@ -60,7 +60,7 @@ export interface SourceContext {
  * }
  */
 export interface Source<Options> {
-  options: z.ZodMiniType<Options>
+  options: Schema<Options>
   /** Queries the source once. */
   look?(options: Options, context: SourceContext): Promise<Observation>
   /** Gives a stream of observations. The stream ends only with `context.signal`. */

@@ -27,7 +27,10 @@ export interface CurrentMembers {
   readonly headers: Readonly<Record<string, string>>
 }
 
-/** Hono's context for one request. */
+/**
+ * Hono's context for one request. If a program has mounted the app, the context comes from the program's copy of Hono,
+ * which may be any version of 4 or 5. So use only what all of them have, and no helper of Hono that takes a context.
+ */
 export type RequestContext = Context<{ Bindings: Bindings }> & {
   /** The name of the caller's token, once it is known. */
   token?: string
@@ -53,6 +56,16 @@ export function nodeParam(c: RequestContext): NodeName {
     if (isNodeName(node)) return node
   }
   throw problem('bad_node', 'Invalid node name in the path. Use a name like app@10.0.0.1.')
+}
+
+/** Keeps the process alive until a query has ended. Otherwise a Worker would cancel it with the request. */
+export function keepAlive(c: RequestContext, query: Promise<void>): void {
+  if (c.env?.waitUntil) return c.env.waitUntil(query)
+  try {
+    c.executionCtx.waitUntil(query)
+  } catch {
+    // Hono throws if the host has no execution context. Such a host keeps running.
+  }
 }
 
 // A value may be quoted and have parameters.

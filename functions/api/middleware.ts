@@ -1,6 +1,5 @@
 // The middleware around every route. It assigns the request id, handles CORS, turns errors into problem details and logs the request. It is a plain
 // wrapper, not Hono middleware, so that a synchronous handler can respond without a promise.
-import { routePath } from 'hono/route'
 import type { RollcallError } from '../../core/common/error.ts'
 import type { Log, LogLevel } from '../../runtime/log.ts'
 import type { RequestContext } from './context.ts'
@@ -13,6 +12,9 @@ import { prefersText } from '../http/plain-text.ts'
 
 /** The reply of a route, or the response of the instance that owns the topology. */
 type Outgoing = Reply | Response
+
+/** The work of one route. */
+export type RouteHandler = (c: RequestContext) => Outgoing | Promise<Outgoing>
 
 /** What all routes of an app share. */
 export interface MiddlewareOptions {
@@ -27,11 +29,14 @@ export interface MiddlewareOptions {
 
 const REQUEST_ID = /^[\w.-]{1,64}$/
 
-/** Creates the wrapper of each route. Every call gets a request id, a response (problem details after an error) and a line in the log. */
+/**
+ * Creates the wrapper of each route. Every call gets a request id, a response (problem details after an error) and a
+ * line in the log. `route` is the pattern of its path, for the metrics.
+ */
 export function createMiddleware({ log, now, cors, compress, guard, onResponse }: MiddlewareOptions) {
   const vary = ['Accept', compress && 'Accept-Encoding', cors && 'Origin'].filter(Boolean).join(', ')
 
-  return (handle: (c: RequestContext) => Outgoing | Promise<Outgoing>) => (c: RequestContext) => {
+  return (handle: RouteHandler, route?: string) => (c: RequestContext) => {
     const startedAt = now()
     const { method } = c.req
     const givenId = c.req.header('x-request-id') ?? ''
@@ -48,7 +53,6 @@ export function createMiddleware({ log, now, cors, compress, guard, onResponse }
       const { token } = c
       const path = c.req.path.slice(0, 256)
       log[levelOf(status)]({ id, method, path, status, ms: now() - startedAt, ...(token && { token }) }, 'request')
-      const route = routePath(c)
       onResponse(route ? `${method} ${route}` : 'other', status)
       const notice = status === 401 && missingTokenHeader(c.req)
       return new Response(body, {

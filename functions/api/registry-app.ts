@@ -1,18 +1,11 @@
 // The optional half of the HTTP API: registration, long polling, and forwarding to the instance that owns a topology (a Durable Object).
 // `buildReadOnlyApp` replaces it with a stub.
-import type { Hono } from 'hono'
 import type { TopologyConfig } from '../../core/config/config.ts'
 import type { KeptReport } from '../../core/health/health.ts'
 import { parseDuration } from '../../core/schema/duration.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import {
-  type Authorized,
-  type Bindings,
-  type RequestContext,
-  MEMBER_ROUTE,
-  type Owner,
-  NO_WAIT_HEADERS,
-} from './context.ts'
+import { type Authorized, type RequestContext, MEMBER_ROUTE, type Owner, NO_WAIT_HEADERS } from './context.ts'
+import type { RouteHandler } from './middleware.ts'
 import type { SourceLoaders } from '../cache/cached-source.ts'
 import { DEADLINE_MS, waitAtMost } from '../cache/deadline.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
@@ -38,14 +31,12 @@ export interface RegistryApp {
   /** Forwards the request to the topology's owner. Returns undefined if this app serves the topology itself. */
   forward(c: RequestContext, topology: string): Promise<Response> | undefined
   /** Adds the routes with which nodes register and leave. */
-  addRoutes(app: Hono<{ Bindings: Bindings }>, parts: RouteParts): void
+  addRoutes(parts: RouteParts): void
 }
 
 interface RouteParts extends Omit<RegistryParts, 'registries' | 'context'> {
-  inTopology: (
-    verb: 'register',
-    handle: (c: RequestContext, authorized: Authorized) => Promise<Reply>,
-  ) => (c: RequestContext) => Response | Promise<Response>
+  addRoute: (method: string, path: string, handle: RouteHandler) => void
+  inTopology: (verb: 'register', handle: (c: RequestContext, authorized: Authorized) => Promise<Reply>) => RouteHandler
 }
 
 // Most proxies and load balancers close a request without a response after one minute.
@@ -115,10 +106,10 @@ export function createRegistryApp(
       return owner && askOwner(c, owner).catch(refuseUnreachable)
     },
 
-    addRoutes(app, { inTopology, ...parts }) {
+    addRoutes({ addRoute, inTopology, ...parts }) {
       const { register, leave } = createRegistryRoutes({ registries, context, ...parts })
-      app.put(MEMBER_ROUTE, inTopology('register', register))
-      app.delete(MEMBER_ROUTE, inTopology('register', leave))
+      addRoute('PUT', MEMBER_ROUTE, inTopology('register', register))
+      addRoute('DELETE', MEMBER_ROUTE, inTopology('register', leave))
     },
   }
 }
