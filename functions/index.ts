@@ -3,9 +3,10 @@
 // The discovery function queries the sources on behalf of many nodes, and can keep a registry where nodes register themselves. api/ has the routes,
 // http/ authentication and the formats, cache/ the cached source responses, registry/ and stores/ the leases. node.ts, lambda-host.ts and
 // worker-host.ts put these together for one platform each, and library/ for a program's own host.
-export { createApp, createReadOnlyApp } from './library/app.ts'
+export { createApp, createMinimalApp, createReadOnlyApp } from './library/app.ts'
 export { createTopologyCache, type TopologyCacheOptions } from './library/cache.ts'
 export type { AppOptions, Route, RouteCaller } from './library/options.ts'
+export type { DiscoveryApp } from './library/program-hono.ts'
 export type { CustomCache as TopologyCache } from './cache/public-types.ts'
 export { type Bindings, type Owner } from './api/context.ts'
 export type { SourceLoaders } from './cache/cached-source.ts'

@@ -8,6 +8,7 @@ import { controlPathOf, MAX_CONTROL_BYTES } from './control-path.ts'
 import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
 import { locatedError } from './text/error-position.ts'
 import { nearest } from '../schema/did-you-mean.ts'
+import { RollcallError } from '../common/error.ts'
 import { quoteName } from '../common/excerpt.ts'
 import type { NameRule } from '../model/allowlist.ts'
 import { isErlangName } from '../model/node-name.ts'
@@ -161,16 +162,25 @@ export const configSchema = z.strictObject({
   log,
 })
 
+// The core cannot read `process.env`. An empty `env` would silently use the default of a variable that is set.
+const INLINE: ConfigOrigin = { file: 'config', env: /* @__PURE__ */ new Proxy({}, { get: refuseVariable }) }
+
+function refuseVariable(_env: object, name: string): never {
+  const advice = "Call parseConfig(raw, { file: 'config', env: process.env })."
+  throw new RollcallError('config', `The config uses the variable ${name}, but parseConfig got no env. ${advice}`)
+}
+
 /**
- * Validates the parsed content of a config file, with `${NAME}` replaced from `env`. Throws `config` with the file, the option's path and the
- * problem. Values that are accepted but probably wrong are reported in `warnings`.
+ * Validates a config, and fills in its defaults. `raw` is an object with the keys of `rollcall.yaml`. `origin` names it
+ * in messages, and has the values for `${NAME}`. Throws `config` with the file, the option's path and the problem.
+ * Values that are accepted but probably wrong are reported in `warnings`.
  *
  * @example
  * const raw = { topologies: { web: { sources: [{ dns: { query: '${DNS_QUERY}', basename: 'app' } }] } } }
  * const config = parseConfig(raw, { file: 'rollcall.yaml', env: { DNS_QUERY: 'web.internal' } })
  * config.topologies.web?.intervalMs // 5000
  */
-export function parseConfig(raw: unknown, origin: ConfigOrigin): Config {
+export function parseConfig(raw: unknown, origin: ConfigOrigin = INLINE): Config {
   try {
     const values = { ...origin, raw, given: interpolate(raw, origin) }
     requireUsable(values)

@@ -1,30 +1,72 @@
 // The apps of `rollcall/functions`, for a program's own host. rollcall's hosts call api/app.ts directly, so their
 // bundles contain nothing of this directory.
-import type { Hono } from 'hono'
+import type { FunctionConfig } from '../../core/config/function-config.ts'
+import { createConsoleLog } from '../../runtime/console-log.ts'
+import type { Log } from '../../runtime/log.ts'
 import { buildApp, buildReadOnlyApp } from '../api/app.ts'
-import type { Bindings } from '../api/context.ts'
 import type { RegistryAppOptions } from '../api/registry-app.ts'
+import { defaultLoaders, defaultRoutes, defaultStores } from './defaults.ts'
+import { withMountableRoutes } from './mount.ts'
 import { type AppOptions, toHostOptions } from './options.ts'
+import type { DiscoveryApp } from './program-hono.ts'
 
-/**
- * Builds the HTTP API of the given topologies, for any host that speaks `fetch`. Throws `config` if this host cannot
- * serve one of them.
- *
- * @example
- * const { topologies, auth } = parseConfig(raw, { file: 'rollcall.yaml', env: process.env })
- * const app = createApp({ topologies, auth, loaders: portableSources, stores, log: createConsoleLog('info') })
- * export default { fetch: (request: Request) => app.fetch(request) }
- */
-export function createApp(options: AppOptions): Hono<{ Bindings: Bindings }> {
-  return buildApp(toHostOptions(options))
+/** A config from `parseConfig`, and any of the {@link AppOptions}. */
+interface ConfigWithOptions extends Omit<AppOptions, 'loaders' | 'log' | 'stores' | 'routes'> {
+  /** The kinds of source that this host can query. @default those of `portableSources` */
+  loaders?: AppOptions['loaders'] | undefined
+  /** A logger, or the `log` of a config. @default JSON lines on the console, from the level `info` */
+  log?: Log | FunctionConfig['log'] | undefined
+  /** The stores for leases on this host. @default those of `stores` */
+  stores?: AppOptions['stores']
+  /** More routes, by path. @default the status page and `/openapi.json`, unless `loaders` is set */
+  routes?: AppOptions['routes']
 }
 
 /**
- * Builds the same API without registration and long polling. Throws `config` if a topology has a registry.
+ * Builds a discovery function from a config, as a Hono app that you can serve or mount. Throws `config` if this host
+ * cannot serve one of the topologies.
+ *
+ * @example
+ * import { parseConfig } from 'rollcall/core'
+ * import { createApp } from 'rollcall/functions'
+ *
+ * const config = parseConfig({ topologies: { web: { sources: [{ registry: { store: 'memory' } }] } }, auth: 'none' })
+ * app.route('/discovery', createApp(config))
+ */
+export function createApp(options: ConfigWithOptions): DiscoveryApp {
+  const { loaders = defaultLoaders, stores = defaultStores, log = { level: 'info' } } = options
+  // Earlier releases required `loaders` and had no page. A program of that time may have its own route at `/`.
+  const { routes = options.loaders === undefined ? defaultRoutes : {} } = options
+  return createMinimalApp({ ...options, loaders, stores, routes, log: isLog(log) ? log : createConsoleLog(log.level) })
+}
+
+/**
+ * Builds the same app without defaults, so that a bundle contains only the sources, stores and routes that you pass.
+ *
+ * @example
+ * const app = createMinimalApp({ topologies, auth, loaders: { static: async () => mine }, log: console })
+ */
+export function createMinimalApp(options: AppOptions): DiscoveryApp {
+  return build(buildApp, options)
+}
+
+/**
+ * Builds a minimal app without registration and long polling. Throws `config` if a topology has a registry.
  *
  * @example
  * const app = createReadOnlyApp({ topologies, auth, loaders: portableSources, log: createConsoleLog('info') })
  */
-export function createReadOnlyApp(options: Omit<AppOptions, keyof RegistryAppOptions>): Hono<{ Bindings: Bindings }> {
-  return buildReadOnlyApp(toHostOptions(options))
+export function createReadOnlyApp(options: Omit<AppOptions, keyof RegistryAppOptions>): DiscoveryApp {
+  return build(buildReadOnlyApp, options)
+}
+
+function build(buildRoutes: typeof buildApp, options: AppOptions): DiscoveryApp {
+  // `pageRoutes` is recognized by a file of the page. Importing it would add the page to every bundle.
+  const hasPage = options.routes?.['/status.css'] !== undefined
+  return withMountableRoutes(buildRoutes(toHostOptions(options)), { hasPage, hasCors: options.cors !== undefined })
+}
+
+/** A logger such as pino has a `level` too. */
+function isLog(log: Log | FunctionConfig['log']): log is Log {
+  return typeof (log as Log).info === 'function'
 }

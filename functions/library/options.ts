@@ -26,7 +26,7 @@ export type Route = <
   caller: Pick<internal.RouteCaller, 'authorization' | 'get'> & Readonly<NoInfer<Caller>>,
 ) => ReturnType<internal.Route>
 
-/** The options of `createApp`. */
+/** The options of `createMinimalApp`. `createApp` takes them too, and has defaults for more of them. */
 export interface AppOptions extends Omit<internal.AppOptions, 'routes'>, DeprecatedAppOptions {
   /** Routes that only some hosts have, by path, such as `readiness`. @default none */
   routes?: Readonly<Record<string, Route>> | undefined

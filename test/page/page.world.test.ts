@@ -11,6 +11,7 @@ import type { StatusView } from '../../agent/status/view.ts'
 import { serveHealth } from '../../agent/server/http.ts'
 import { parseConfig } from '../../core/config/config.ts'
 import { getRequestListener } from '@hono/node-server'
+import { Hono } from 'hono-newest'
 import { createApp, pageRoutes, portableSources } from '../../functions/index.ts'
 import { serveLoopback, serveSigningProxy } from '../support/loopback.ts'
 import { serve } from '../../functions/node.ts'
@@ -259,6 +260,17 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     const page = await open(t, `${(await serveSigningProxy(untilTheEnd, url)).url}/rollcall`, {
       expected: /status of 401/,
     })
+    await page.type('#secret', TOKEN)
+    await page.keyboard.press('Enter')
+    await shows(page, 'shop@10.0.0.10')
+  })
+
+  it('of a function that is mounted in a Hono app loads its files, and takes a token', async (t) => {
+    const app = new Hono().route('/discovery', createApp({ ...parseConfig(WITH_AUTH, ORIGIN), log: createFakeLog() }))
+    const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false })
+    const untilTheEnd = { after: (stop) => servers.push(stop) }
+    const { url } = await serveLoopback(untilTheEnd, (request, response) => void listener(request, response))
+    const page = await open(t, `${url}/discovery`, { expected: /status of 401/ })
     await page.type('#secret', TOKEN)
     await page.keyboard.press('Enter')
     await shows(page, 'shop@10.0.0.10')

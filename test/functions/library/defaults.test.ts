@@ -1,0 +1,67 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { parseConfig } from '../../../core/index.ts'
+import { createApp, createMinimalApp, portableSources, stores } from '../../../functions/index.ts'
+import { defaultLoaders, defaultStores } from '../../../functions/library/defaults.ts'
+import { createMemoryLog } from '../../support/scripted.ts'
+
+const MEMBERS = '/v1/topologies/web/members'
+const topologies = { web: { sources: [{ static: { nodes: ['app@10.0.0.1'] } }, { registry: { store: 'memory' } }] } }
+const configAt = (level) => parseConfig({ topologies, auth: 'none', log: { level } })
+
+describe('createApp with only a config', () => {
+  it('serves its sources, a registry, the page and the description', async () => {
+    const app = createApp(configAt('silent'))
+    await app.request(`${MEMBERS}/app@10.0.0.2`, { method: 'PUT', body: '{"id":"1"}' })
+    const { members } = await (await app.request(MEMBERS)).json()
+    assert.deepEqual(
+      members.map(({ node }) => node),
+      ['app@10.0.0.1', 'app@10.0.0.2'],
+    )
+    for (const path of ['/', '/status.css', '/openapi.json']) assert.equal((await app.request(path)).status, 200, path)
+  })
+
+  it('has every source of portableSources and every store of stores', () => {
+    assert.deepEqual(Object.keys(defaultLoaders), Object.keys(portableSources))
+    assert.deepEqual(Object.keys(defaultStores), Object.keys(stores))
+  })
+
+  it("logs to the console at the config's level", async (t) => {
+    const { mock } = t.mock.method(console, 'info', () => undefined)
+    await createApp(configAt('warn')).request('/healthz')
+    assert.equal(mock.callCount(), 0)
+    await createApp(configAt('info')).request('/healthz')
+    assert.equal(JSON.parse(mock.calls[0].arguments[0]).path, '/healthz')
+  })
+
+  it('refuses every caller if the config has no auth', async () => {
+    const response = await createApp(parseConfig({ topologies, log: { level: 'silent' } })).request(MEMBERS)
+    assert.equal((await response.json()).code, 'auth_not_configured')
+  })
+})
+
+describe('createApp with options', () => {
+  it('uses a logger that has a level, as pino does', async () => {
+    const log = { level: 'silent', debug() {}, warn() {}, error() {}, info: (fields) => paths.push(fields.path) }
+    const paths = []
+    await createApp({ ...configAt('silent'), log }).request('/healthz')
+    assert.deepEqual(paths, ['/healthz'])
+  })
+
+  it('leaves / to a program that passes its own loaders', async () => {
+    const app = createApp({ ...configAt('silent'), loaders: portableSources })
+    app.get('/', (c) => c.text('mine'))
+    assert.equal(await (await app.request('/')).text(), 'mine')
+  })
+})
+
+it('createMinimalApp has no store unless it is given one', () => {
+  const options = { ...configAt('silent'), loaders: portableSources, log: createMemoryLog() }
+  assert.throws(() => createMinimalApp(options), { code: 'config' })
+})
+
+it('parseConfig without an environment refuses a variable, also one with a default, and says what to pass', () => {
+  for (const node of ['${NODE}', '${NODE:-app@10.0.0.1}']) {
+    assert.throws(() => parseConfig({ node, topologies }), { code: 'config', message: /NODE.*env: process\.env/ })
+  }
+})
