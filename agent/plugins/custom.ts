@@ -4,18 +4,16 @@ import * as z from 'zod/mini'
 import type { SourceConfig } from '../../core/config/config.ts'
 import { configError, explainIssues, valueAt } from '../../core/schema/errors.ts'
 import { AnyCodeError, describeError, RollcallError } from '../../core/common/error.ts'
-import { excerpt, joinMessages } from '../../core/common/excerpt.ts'
+import { joinMessages } from '../../core/common/excerpt.ts'
 import { locatedError } from '../../core/config/text/error-position.ts'
-import { type Observation, up } from '../../core/model/member.ts'
 import { parseTyped } from '../../core/config/text/coerce.ts'
 import { redact, secretsOf } from '../../core/schema/redact.ts'
-import { readEntries } from '../../core/sources/entries.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import type { Source, SourceContext } from '../../sources/source.ts'
-import { requireObservation } from '../../sources/shared/poll.ts'
 import { importPlugin, reasonOf } from './import-plugin.ts'
 import type { SourcePlugin } from './plugin.ts'
+import { checkResult } from './result.ts'
 import { createPluginScope } from './scope.ts'
 
 // Codes are for programs: `api_down` is one, and a code of the system (`ECONNREFUSED`) is not.
@@ -139,41 +137,6 @@ function parseOptions(
 /** Whether it is a schema of zod 4, in its full or its mini form. */
 function isZod(schema: object): schema is z.ZodMiniType {
   return '_zod' in schema
-}
-
-/** Checks the members of a result. An invalid entry is skipped, and makes the result `partial`. */
-function checkResult(result: unknown, { source, at }: { source: string; at: number }): Observation {
-  const observation = requireObservation(asObservation(result, source, at), source)
-  const { members, warning } = readEntries(observation.members ?? [])
-  if (observation.outcome === 'failed') {
-    return observation.members === undefined ? observation : { ...observation, members }
-  }
-  if (warning === undefined) {
-    const isEmpty = observation.outcome === 'complete' && members.length === 0
-    return { ...(isEmpty && { reason: 'the plugin lists no node' }), ...observation, members }
-  }
-  if (members.length === 0) {
-    throw new RollcallError('bad_observation', `Plugin ${source} returned no valid node: ${warning}`)
-  }
-  return { source, at: observation.at, outcome: 'partial', members, reason: warning }
-}
-
-function asObservation(result: unknown, source: string, at: number): unknown {
-  if (Array.isArray(result)) return { source, at, outcome: 'complete', members: Array.from(result, asMember) }
-  if (typeof result === 'object' && result !== null && 'outcome' in result) return withoutNotices(result)
-  const advice = 'Return an array of node names or members, or an observation. See docs/guides/plugins.md.'
-  throw new RollcallError('bad_observation', `Plugin ${source} returned ${excerpt(result)}. ${advice}`)
-}
-
-/** The notices of a plugin follow from its `reason`. A field of that name is its own data, and would not be checked. */
-function withoutNotices({ notices: _own, ...observation }: object & { notices?: unknown }): object {
-  return observation
-}
-
-function asMember(entry: unknown): unknown {
-  if (typeof entry === 'string') return up(entry)
-  if (typeof entry !== 'object' || entry === null || !('node' in entry)) return entry
-  return { ...entry, status: (entry as { status?: unknown }).status ?? 'up' }
 }
 
 /** Creates a `RollcallError` of what the user's code threw. After an abort the error is about the abort, and stays as it is. */

@@ -138,13 +138,13 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     {
       text: '1,400 bytes per datagram',
       name: 'MAX_BYTES',
-      file: 'agent/plugins/gossip/source.ts',
+      file: 'agent/plugins/gossip/plugin.ts',
       test: 'test/agent/plugins/gossip.slow.test.ts',
     },
     {
       text: '20,000 datagrams per heartbeat',
       name: 'MAX_DATAGRAMS',
-      file: 'agent/plugins/gossip/source.ts',
+      file: 'agent/plugins/gossip/plugin.ts',
       test: 'test/agent/plugins/gossip.slow.test.ts',
     },
     {
@@ -210,7 +210,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     {
       text: '32 MiB from Rancher',
       name: 'MAX_BYTES',
-      file: 'agent/plugins/rancher.ts',
+      file: 'agent/plugins/rancher/plugin.ts',
       test: 'test/agent/plugins/rancher.test.ts',
     },
     {

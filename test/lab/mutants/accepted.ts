@@ -23,7 +23,7 @@ export const accepted: readonly Accepted[] = [
     why: 'equivalent: nobody reads this error; it only costs less than a new one',
   },
   {
-    wrong: 'agent/plugins/kubernetes/source.ts followFrom: let waitMs = [0 => 1]',
+    wrong: 'agent/plugins/kubernetes/plugin.ts followFrom: let waitMs = [0 => 1]',
     why: 'equivalent: the wait after a failure is at least 800 ms in any case',
   },
   {
@@ -93,7 +93,7 @@ export const accepted: readonly Accepted[] = [
     why: 'equivalent: the first reference may have any number',
   },
   {
-    wrong: 'agent/plugins/gossip/source.ts createListener: let wasReceiving = [true => false]',
+    wrong: 'agent/plugins/gossip/plugin.ts createListener: let wasReceiving = [true => false]',
     why: 'equivalent: the first heartbeat sets it before anything reads it',
   },
   {
@@ -120,7 +120,7 @@ export const accepted: readonly Accepted[] = [
   },
   {
     wrong:
-      'agent/plugins/gossip/source.ts createListener.receive: if (now() - allowedAt [>= => >] options.heartbeat) [allowance, allowedAt] = [MAX_DATAGRAMS, now()]',
+      'agent/plugins/gossip/plugin.ts createListener.receive: if (now() - allowedAt [>= => >] options.heartbeat) [allowance, allowedAt] = [MAX_DATAGRAMS, now()]',
     why: 'equivalent: the allowance is renewed a millisecond later',
   },
   {

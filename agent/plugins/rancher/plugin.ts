@@ -1,9 +1,9 @@
-import { type RancherOptions, rancherOptionsSchema, readService, servicePath } from '../../core/sources/rancher.ts'
-import { outcomeOf } from '../../core/sources/outcome.ts'
-import { basenameFor } from '../../sources/shared/basename.ts'
-import { withProxyInErrors, proxyOf, viaProxy } from '../../runtime/http/failure.ts'
-import { jsonOf, refusal, send } from '../../runtime/http/request.ts'
-import type { Source } from '../../sources/source.ts'
+import { type RancherOptions, rancherOptionsSchema, readService, servicePath } from '../../../core/sources/rancher.ts'
+import { outcomeOf } from '../../../core/sources/outcome.ts'
+import { basenameFor } from '../../../sources/shared/basename.ts'
+import { withProxyInErrors, proxyOf, viaProxy } from '../../../runtime/http/failure.ts'
+import { jsonOf, refusal, send } from '../../../runtime/http/request.ts'
+import type { Source } from '../../../sources/source.ts'
 
 // 10,000 containers with labels and ports are some 15 MB.
 const MAX_BYTES = 32 * 1024 * 1024

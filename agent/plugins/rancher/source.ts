@@ -1,0 +1,1 @@
+export { rancherSource } from './plugin.ts'
