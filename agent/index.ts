@@ -8,7 +8,7 @@ export type { Distribution } from './distributions/distribution.ts'
 export { distributionOf } from './distributions/member.ts'
 export type { RecentEvent, Listener } from './run/events.ts'
 export type { AgentEvent, AgentEventType } from './state/event-types.ts'
-export type { CustomSource, PluginResult, SourcePlugin } from './plugins/plugin.ts'
+export type { CustomSource, PluginContext, PluginResult, SourcePlugin } from './plugins/plugin.ts'
 export type { AgentSeams } from './agent.ts'
 
 // Deprecated re-exports. They add nothing to a bundle, because an agent needs the protocol anyway.

@@ -63,7 +63,7 @@ export function emitEvent(log: EventLog, event: ComponentEvent, message: string)
 }
 
 /**
- * Creates the log of a user's source. Those written for 0.1.0 emit an event by logging its `type`, and that still works for the events of sources. Any
+ * Creates the log of a plugin, or of a user's source. It emits one of the events of sources by logging its `type`. Any
  * other `type`, such as `paused`, is the source's own data.
  */
 export function createPluginLog(log: EventLog): Log {

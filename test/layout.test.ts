@@ -108,3 +108,37 @@ test("the agent's state machine is pure: it imports only the core, and has no cl
   })
   assert.deepEqual(wrong, [])
 })
+
+// What a built-in plugin may import besides its own files and the pure core. These are types, and helpers that get
+// nothing from the agent, so a user's plugin can have the same. The agent's HTTP client and its events are not among them.
+const PLUGIN_NEEDS = [
+  'agent/plugins/plugin.ts',
+  'beam/etf/codec.ts',
+  'beam/etf/term.ts',
+  'runtime/clock.ts',
+  'runtime/http/ca.ts',
+  'runtime/http/failure.ts',
+  'runtime/http/node-fetch.ts',
+  'runtime/stream.ts',
+  'runtime/value-file.ts',
+  'runtime/with-timeout.ts',
+  'sources/shared/basename.ts',
+  'sources/shared/heartbeats.ts',
+  'sources/shared/rate-limit.ts',
+  'sources/source.ts',
+]
+
+for (const name of ['gossip', 'kubernetes', 'rancher']) {
+  test(`the ${name} plugin takes from the agent only the public interface`, () => {
+    const directory = `agent/plugins/${name}/`
+    // source.ts hands the plugin to the adapter.
+    const files = [...modules.keys()].filter((file) => file.startsWith(directory) && file !== `${directory}source.ts`)
+    assert.ok(files.includes(`${directory}plugin.ts`))
+    const isAllowed = (path) => files.includes(path) || layerOf(path) === 'core' || PLUGIN_NEEDS.includes(path)
+    const wrong = files.flatMap((file) =>
+      modules.get(file).flatMap((path) => (isAllowed(path) ? [] : `${file} imports ${path}`)),
+    )
+    assert.deepEqual(wrong, [])
+    assert.ok(modules.get(`${directory}source.ts`).includes('agent/plugins/adapter.ts'))
+  })
+}

@@ -1,6 +1,6 @@
-// Adapts a user's plugin to the `Source` interface of the built-in sources: it checks the plugin's options, its results and its errors.
+// Loads a user's plugin for adapter.ts: it checks the plugin's options, and makes the plugin's errors its own failures.
 import { dirname } from 'node:path'
-import * as z from 'zod/mini'
+import type * as z from 'zod/mini'
 import type { SourceConfig } from '../../core/config/config.ts'
 import { configError, explainIssues, valueAt } from '../../core/schema/errors.ts'
 import { AnyCodeError, describeError, RollcallError } from '../../core/common/error.ts'
@@ -11,9 +11,9 @@ import { redact, secretsOf } from '../../core/schema/redact.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import type { Source, SourceContext } from '../../sources/source.ts'
+import { adaptPlugin, type Containment } from './adapter.ts'
 import { importPlugin, reasonOf } from './import-plugin.ts'
 import type { SourcePlugin } from './plugin.ts'
-import { checkResult } from './result.ts'
 import { createPluginScope } from './scope.ts'
 
 // Codes are for programs: `api_down` is one, and a code of the system (`ECONNREFUSED`) is not.
@@ -55,62 +55,12 @@ async function openSource(
     },
   )
   const options = scope.run(() => parseOptions(plugin, given, where))
-
-  /** Gives the plugin a signal of its own, so that its listeners run in its scope. `end` aborts it too. */
-  function enter(outer: SourceContext): { context: SourceContext; end: () => void } {
-    log = outer.log
-    const own = new AbortController()
-    const end = () => {
-      outer.signal.removeEventListener('abort', end)
-      scope.run(() => own.abort(outer.signal.reason))
-    }
-    outer.signal.addEventListener('abort', end)
-    if (outer.signal.aborted) end()
-    return { context: { ...outer, signal: own.signal }, end }
+  const containment: Containment = {
+    ...scope,
+    onCall: (context) => void (log = context.log),
+    explain: explainPluginError,
   }
-
-  async function* resultsOf(context: SourceContext): AsyncGenerator<unknown, void> {
-    yield* plugin.watch?.(options, context) ?? []
-  }
-
-  return {
-    options: z.unknown(),
-    ...(plugin.look !== undefined && {
-      async look(_given, outer) {
-        const { context, end } = enter(outer)
-        // The list may be as old as the start of the lookup.
-        const at = context.now()
-        try {
-          const result = await scope.call(() => plugin.look?.(options, context), context.signal)
-          return checkResult(result, { source: context.source, at })
-        } catch (error) {
-          throw explainPluginError(error, context)
-        } finally {
-          end()
-        }
-      },
-    }),
-    ...(plugin.watch !== undefined && {
-      async *watch(_given, outer) {
-        const { context, end } = enter(outer)
-        const results = resultsOf(context)
-        try {
-          for (;;) {
-            const next = await scope.call(() => results.next(), context.signal)
-            if (next.done) return
-            yield checkResult(next.value, { source: context.source, at: context.now() })
-          }
-        } catch (error) {
-          // `fetch` and the timers of Node.js throw at an abort. That is the normal end of a watch, and its last result still counts.
-          if (!context.signal.aborted) throw explainPluginError(error, context)
-        } finally {
-          end()
-          // It is not awaited, because a plugin that has failed may never continue. An error of its cleanup changes nothing.
-          scope.run(() => results.return()).catch(() => undefined)
-        }
-      },
-    }),
-  }
+  return adaptPlugin(plugin, { fixed: { options }, containment })
 }
 
 function parseOptions(
@@ -142,8 +92,10 @@ function isZod(schema: object): schema is z.ZodMiniType {
 /** Creates a `RollcallError` of what the user's code threw. After an abort the error is about the abort, and stays as it is. */
 function explainPluginError(error: unknown, { source, signal }: SourceContext): unknown {
   if (error instanceof RollcallError || signal.aborted) return error
-  const { code } = (error ?? {}) as { code?: unknown }
+  const { code, retryAfterMs } = (error ?? {}) as { code?: unknown; retryAfterMs?: unknown }
   const known = typeof code === 'string' && CODE.test(code) ? code : 'source_threw'
   const message = `Plugin ${source} failed: ${reasonOf(error)}`
-  return new AnyCodeError(known, message, { cause: error })
+  // The command is a bundle, so a `RollcallError` that a plugin imports is another class.
+  const isWait = Number.isFinite(retryAfterMs) && (error as Error).name === 'RollcallError'
+  return new AnyCodeError(known, message, { cause: error, retryAfterMs: isWait ? Number(retryAfterMs) : undefined })
 }

@@ -1,8 +1,8 @@
 // Turns an entry of `sources` into something that the agent can query. `openSource` gives every source the same context, deadline,
 // validation and redaction, and polls those that have no watch. A path or a package name is a user's plugin, which custom.ts loads.
 //
-// A built-in is declared in core/sources/ and listed in core/config/source-kinds.ts. Its I/O implements `Source` (sources/source.ts) in this
-// directory, and has a line in `allSources` below; rancher.ts is a short example.
+// A built-in is declared in core/sources/ and listed in core/config/source-kinds.ts. Its I/O is in this directory, and
+// has a line in `allSources` below. Kubernetes, Rancher and gossip are plugins like a user's; rancher/ is a short example.
 import type { SourceConfig } from '../../core/config/config.ts'
 import type { SourceKind } from '../../core/config/source-kinds.ts'
 import { RollcallError } from '../../core/common/error.ts'
@@ -115,8 +115,8 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     now,
     ...(intervalMs > 0 && { intervalMs }),
     ...(options.followsTtl && { onTtl: (ms = Infinity) => void (ttlMs = Math.min(ttlMs, ms)) }),
-    // A custom loader may return a user's source too.
-    log: options.load !== undefined || isPlugin(config.kind) ? createPluginLog(log) : log,
+    // A custom loader may return a user's source, which emits events as a plugin does.
+    log: options.load === undefined ? log : createPluginLog(log),
     ...transports,
     fetch: fetchFor(config.options, transports, `source ${config.id}`),
   }
@@ -165,7 +165,13 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     ...(source.leave && { leave: async (signal) => await source.leave?.(given, { ...context, signal }) }),
     sendReport: async (signal) => await sendReport?.(signal),
     async restart() {
-      source = await loadRedacted()
+      try {
+        source = await loadRedacted()
+      } catch (error) {
+        // A plugin's factory may fail now. Its old instance still lists the nodes.
+        log.error({ source: config.id, err: error }, 'cannot reload the source, so it may not announce this node')
+        return
+      }
       currentLookup = createCurrentLookup()
       replaced.abort()
       replaced = new AbortController()

@@ -1,4 +1,5 @@
-// The interface that a user's plugin implements; docs/guides/plugins.md is its guide. Built-ins implement `Source` of sources/source.ts.
+// The interface that a plugin implements: a user's, and the built-in Kubernetes, Rancher and gossip plugins. adapter.ts
+// runs all of them, and docs/guides/plugins.md is the guide.
 import type { Member, Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { SourceContext } from '../../sources/source.ts'
@@ -8,6 +9,54 @@ import type { SourceContext } from '../../sources/source.ts'
  * also say that the list is partial, or for how long a cache may repeat it.
  */
 export type PluginResult = readonly (NodeName | (Pick<Member, 'node'> & Partial<Member>))[] | Observation
+
+/** What an agent passes to a plugin: this node's name, a signal, the log, and an HTTP client with limits. */
+export interface PluginContext extends SourceContext {
+  /**
+   * Sends an HTTP request with a timeout and a size limit. It follows no redirect, and keeps the tokens in `headers`
+   * out of every message. Throws `http_<status>` unless the status is 2xx, and the agent then honours `Retry-After`.
+   * Also throws `timeout`, `unreachable`, `tls_…`, and `bad_answer` for a response that is too large.
+   */
+  readonly request: (url: string | URL, options?: PluginRequestOptions) => Promise<PluginResponse>
+}
+
+/** The options of `request`. */
+export interface PluginRequestOptions {
+  /** @default 'GET' */
+  readonly method?: string
+  /** @default Accept: application/json */
+  readonly headers?: Readonly<Record<string, string>>
+  /** JSON text, unless `headers` have another Content-Type. */
+  readonly body?: string
+  /** How long the whole response may take, in ms. @default 10000 */
+  readonly timeoutMs?: number
+  /** The largest body, in bytes after decompression. @default 8 MiB */
+  readonly maxBytes?: number
+  /** What the user should check after an error response, by status. @default 'Check url.' */
+  readonly advice?: Readonly<Record<number, string>>
+  /** @default the context's `signal` */
+  readonly signal?: AbortSignal
+  /** @default the context's `fetch` */
+  readonly fetch?: typeof fetch
+}
+
+/** A successful response to `request`, with its whole body. */
+export interface PluginResponse {
+  readonly status: number
+  readonly headers: Headers
+  readonly text: string
+  /** Parses the body, and passes it through `read`, if given. Throws `bad_answer` if it is not JSON. */
+  readonly json: <Body = unknown>(read?: (body: unknown) => Body) => Body
+}
+
+/**
+ * The context of `look` and `watch`. An agent always passes `request`. It is optional here only so that a program can
+ * call a plugin with a context of its own, so annotate the parameter as `PluginContext` to use it.
+ */
+type LookupContext = SourceContext & Partial<Pick<PluginContext, 'request'>>
+
+/** Any other value. A plugin for an earlier release may use the name for its own purpose, so the agent only warns. */
+type OwnUse = {} | null | undefined
 
 /**
  * A source in a file or an npm package. The module exports it as default or as `source`, or exports a function that returns it. That function is
@@ -20,9 +69,18 @@ export interface SourcePlugin<Options = Record<string, unknown>> {
   /** Checks the options: `parse` returns them or throws. A zod schema fits. Without it the options are passed on unchecked. */
   readonly options?: { parse(given: unknown): Options }
   /** Queries the source once. It must throw if the query fails, because an empty list means that there are no nodes. The error's `code` is kept. */
-  look?(options: Options, context: SourceContext): PluginResult | Promise<PluginResult>
+  look?(options: Options, context: LookupContext): PluginResult | Promise<PluginResult>
   /** Yields the whole list at the start, after each change, and at least every `context.intervalMs`, until `context.signal` aborts. */
-  watch?(options: Options, context: SourceContext): AsyncIterable<PluginResult>
+  watch?(options: Options, context: LookupContext): AsyncIterable<PluginResult>
+  /**
+   * Tells others that this node leaves the cluster. It has 2 s, and the node leaves even if it fails. A running watch
+   * must then stop announcing the node. If the node restarts, the agent calls the plugin's factory again.
+   */
+  readonly leave?: ((options: Options, context: PluginContext) => void | Promise<void>) | OwnUse
+  /** How far apart the results of a watch may be, in ms, if that is longer than the interval. @default the interval */
+  readonly periodMs?: number | OwnUse
+  /** How long a single lookup listens to a plugin without `look`, in ms. @default until the first result */
+  readonly listenMs?: ((options: Options) => number) | OwnUse
 }
 
 /**
@@ -35,7 +93,7 @@ export interface SourcePlugin<Options = Record<string, unknown>> {
  *   },
  * } satisfies CustomSource
  */
-export interface CustomSource<Options = Record<string, unknown>> extends SourcePlugin<Options> {
+export interface CustomSource<Options = Record<string, unknown>> extends Pick<SourcePlugin<Options>, 'options'> {
   look?(options: Options, context: SourceContext): Promise<Observation>
   watch?(options: Options, context: SourceContext): AsyncIterable<Observation>
 }

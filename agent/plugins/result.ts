@@ -2,6 +2,8 @@
 import { RollcallError } from '../../core/common/error.ts'
 import { excerpt } from '../../core/common/excerpt.ts'
 import { type Observation, up } from '../../core/model/member.ts'
+import { remarksShape } from '../../core/model/member-schema.ts'
+import { remarksOf } from '../../core/model/notice.ts'
 import { readEntries } from '../../core/sources/entries.ts'
 import { requireObservation } from '../../sources/shared/poll.ts'
 
@@ -24,14 +26,19 @@ export function checkResult(result: unknown, { source, at }: { source: string; a
 
 function asObservation(result: unknown, source: string, at: number): unknown {
   if (Array.isArray(result)) return { source, at, outcome: 'complete', members: Array.from(result, asMember) }
-  if (typeof result === 'object' && result !== null && 'outcome' in result) return withoutNotices(result)
+  if (typeof result === 'object' && result !== null && 'outcome' in result) return withCheckedNotices(result)
   const advice = 'Return an array of node names or members, or an observation. See docs/guides/plugins.md.'
   throw new RollcallError('bad_observation', `Plugin ${source} returned ${excerpt(result)}. ${advice}`)
 }
 
-/** The notices of a plugin follow from its `reason`. A field of that name is its own data, and would not be checked. */
-function withoutNotices({ notices: _own, ...observation }: object & { notices?: unknown }): object {
-  return observation
+/** A plugin may have its own data in a field `notices`. They are rollcall's only if `reason` is their summary. */
+function withCheckedNotices({
+  notices: given,
+  ...observation
+}: object & { notices?: unknown; reason?: unknown }): object {
+  const notices = remarksShape.notices.safeParse(given).data ?? []
+  const areOurs = notices.length > 0 && remarksOf(notices).reason === observation.reason
+  return areOurs ? { ...observation, notices } : observation
 }
 
 function asMember(entry: unknown): unknown {

@@ -47,7 +47,10 @@ export interface HttpResponse {
   readonly target: string
   readonly status: number
   readonly headers: Headers
+  /** The body. Unless it is JSON with status 200, this is only its start, without secrets, for messages. */
   readonly text: string
+  /** The body as it was sent. */
+  readonly whole: string
   /** When the request was sent, in ms since the Unix epoch. */
   readonly sentAt: number
   /** When the headers of the response arrived, in ms since the Unix epoch. */
@@ -132,7 +135,7 @@ async function exchange(
   // Messages quote the start of a body that is an error or is not JSON. Some servers and proxies echo the request there.
   const isJson = response.status === 200 && /^\s*[{[]/.test(decoded)
   const text = isJson ? decoded : withoutSecrets(decoded.slice(0, MAX_ERROR_BODY), secrets, '(token)')
-  return { target: shown, status: response.status, headers: response.headers, text, sentAt, receivedAt }
+  return { target: shown, status: response.status, headers: response.headers, text, whole: decoded, sentAt, receivedAt }
 }
 
 /** The strings in a request that messages must not quote. */

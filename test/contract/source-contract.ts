@@ -10,6 +10,7 @@ import { factOf } from '../../core/common/excerpt.ts'
 import type { Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { exchange, resolvConf } from '../../runtime/dns/exchange.ts'
+import { asUsersPlugin } from './as-plugin.ts'
 import { CONTRACT_NOW, createRestlessClock, httpContract, type HttpOptions } from './http-contract.ts'
 import type { Source, SourceContext } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -87,9 +88,16 @@ const MAX_GROWTH_BYTES = 192 * 1024 * 1024
 
 /**
  * The behaviour that every source must have. An invalid entry makes a response `partial`, with a reason: the entry could be a known node,
- * and a `complete` response without it would count as its absence.
+ * and a `complete` response without it would count as its absence. A built-in plugin is tested a second time, loaded as
+ * a user's plugin is.
  */
 export function sourceContract(options: SourceContractOptions): void {
+  describeContract(options)
+  const asPlugin = asUsersPlugin(options)
+  if (asPlugin !== undefined) describeContract({ ...options, ...asPlugin })
+}
+
+function describeContract(options: SourceContractOptions): void {
   const { name, kind, load, good, bad, self = SELF, listens = false, methods = ['look'] } = options
   const parse = options.parse ?? (async (given) => parseOptions(kind, given))
 

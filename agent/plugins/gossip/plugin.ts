@@ -13,10 +13,10 @@ import {
   stampAfter,
 } from '../../../core/sources/gossip.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
-import type { Source, SourceContext } from '../../../sources/source.ts'
+import type { SourceContext } from '../../../sources/source.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
-import { emitEvent } from '../../../runtime/emit-event.ts'
 import { followHeartbeats, expiryMsOf, type HeartbeatListener } from '../../../sources/shared/heartbeats.ts'
+import type { SourcePlugin } from '../plugin.ts'
 import { type ChannelOptions, openChannel } from './channel.ts'
 import { createLibclusterWire } from './libcluster.ts'
 import { createRollcallWire, type DropReason, type Wire } from './wire.ts'
@@ -76,7 +76,7 @@ interface Gossip extends GossipSeams {
  * unless the context has `listenOnly`. The source only listens, so it never gives `complete`. A network fault is `failed`, with
  * `gossip_bind`, `gossip_interface`, `gossip_unsent` or `gossip_deaf`. The source recovers within a heartbeat after the network does.
  */
-export function createGossipSource({ clock = systemClock, ...seams }: GossipSeams = {}): Source<GossipOptions> {
+export function createGossipPlugin({ clock = systemClock, ...seams }: GossipSeams = {}): SourcePlugin<GossipOptions> {
   const state: GossipState = { isLeaving: false, stamp: undefined, logged: new Set() }
   return {
     options: gossipOptionsSchema,
@@ -134,11 +134,7 @@ function createListener(gossip: Gossip, onChange: () => void): HeartbeatListener
   function warnOnce(what: keyof typeof WARNINGS | 'other_cluster', from: string, fields: object = {}): void {
     if (what === 'other_cluster' || state.logged.has(what)) return
     state.logged.add(what)
-    emitEvent(
-      context.log,
-      { type: 'gossip_ignored', source: context.source, code: what, from, ...fields },
-      WARNINGS[what],
-    )
+    context.log.warn({ type: 'gossip_ignored', source: context.source, code: what, from, ...fields }, WARNINGS[what])
   }
 
   async function send(node: NodeName): Promise<void> {

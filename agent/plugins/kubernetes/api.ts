@@ -1,6 +1,6 @@
 // A minimal client of the Kubernetes API: list and watch for one resource in one namespace, with limits on every response.
 import { RollcallError } from '../../../core/common/error.ts'
-import { excerpt, firstLine } from '../../../core/common/excerpt.ts'
+import { firstLine } from '../../../core/common/excerpt.ts'
 import {
   type KubernetesOptions,
   kubernetesKinds,
@@ -10,12 +10,10 @@ import {
   selectorsOf,
   type WatchEvent,
 } from '../../../core/sources/kubernetes.ts'
-import { withoutSecrets } from '../../../core/schema/redact.ts'
-import type { RedactingContext } from '../../../sources/shared/redacted-source.ts'
-import type { Clock } from '../../../runtime/clock.ts'
-import { type HttpResponse, refusal, send } from '../../../runtime/http/request.ts'
+import { redact, tokensIn } from '../../../core/schema/redact.ts'
 import { networkError } from '../../../runtime/http/failure.ts'
 import { type Connections, createConnections } from '../../../runtime/http/node-fetch.ts'
+import type { PluginContext } from '../plugin.ts'
 import { parseBoundedJson, readLines, readStart } from './json.ts'
 import { findTarget, type InClusterConfig } from './in-cluster-config.ts'
 
@@ -33,9 +31,8 @@ export interface Api {
 export interface ApiOptions {
   readonly options: KubernetesOptions
   readonly namespace: string
-  readonly context: RedactingContext
+  readonly context: PluginContext
   readonly inCluster: InClusterConfig
-  readonly clock: Clock
 }
 
 type Query = Readonly<Record<string, string>>
@@ -54,7 +51,7 @@ const MAX_ERROR_BYTES = 64 * 1024
 export const CHECK_PROXIES = 'Check any proxy or load balancer in front of the API server.'
 
 /** Creates a client of the API server. It reads the token and the CA again for each request. */
-export function createApi({ options, namespace, context, inCluster, clock }: ApiOptions): Api {
+export function createApi({ options, namespace, context, inCluster }: ApiOptions): Api {
   const kind = kubernetesKinds[options.resource]
   let connections: (Connections & { readonly ca: string | undefined }) | undefined
 
@@ -66,7 +63,6 @@ export function createApi({ options, namespace, context, inCluster, clock }: Api
       'User-Agent': 'rollcall',
       ...(token !== undefined && { Authorization: `Bearer ${token}` }),
     }
-    context.noteTokens?.(headers)
     if (connections === undefined || connections.ca !== ca) {
       connections?.close()
       // The agent is in the network of the cluster, because it connects to the pods. So it needs no proxy.
@@ -75,35 +71,37 @@ export function createApi({ options, namespace, context, inCluster, clock }: Api
     return { target, headers, fetch: connections.fetch }
   }
 
-  function statusError(result: HttpResponse, verb: Verb): RollcallError {
-    return refusal(result, { advice: adviceFor(verb, options, namespace), detail: messageOf(result.text) })
-  }
-
   return {
     async list(query, signal) {
       const { target, headers, fetch } = await prepare(query)
-      const limits = { timeoutMs: TIMEOUT_MS, maxBytes: MAX_PAGE_BYTES, clock }
-      // The API server compresses responses above 128 KiB. A watch is not compressed: that would hold events back.
-      const request = { target, headers: { ...headers, 'Accept-Encoding': 'gzip' }, ...limits }
-      const result = await withNetworkError(() => send(request, { ...context, fetch, signal }), { target, signal })
-      if (result.status !== 200) throw statusError(result, 'list')
-      if (!isJson(result)) throw notJsonError(result)
-      return readPage(parseBoundedJson(result.text), kind)
+      const request = {
+        // The API server compresses responses above 128 KiB. A watch is not compressed: that would hold events back.
+        headers: { ...headers, 'Accept-Encoding': 'gzip' },
+        timeoutMs: TIMEOUT_MS,
+        maxBytes: MAX_PAGE_BYTES,
+        advice: adviceFor('list', options, namespace),
+        fetch,
+        signal,
+      }
+      const response = await withNetworkError(() => context.request(target, request), { target, signal })
+      if (!isJson(response)) throw notJsonError(target, response)
+      return readPage(parseBoundedJson(response.text), kind)
     },
 
     async watch(query, signal) {
       const { target, headers, fetch } = await prepare({ watch: 'true', allowWatchBookmarks: 'true', ...query })
-      const sentAt = context.now()
       const given = { headers: { Accept: 'application/json', ...headers }, signal }
+      // `request` waits for the end of a response, so the stream uses `fetch` itself.
       const response = await withNetworkError(() => fetch(target, given), { target, signal })
-      const { status, body } = response
-      const receivedAt = context.now()
-      const result = { target, status, headers: response.headers, sentAt, receivedAt }
-      if (status === 200 && isJson(result)) return eventsOf(body ?? empty())
+      const body = response.body ?? empty()
+      if (response.status === 200 && isJson(response)) return eventsOf(body, tokensIn(headers))
       // Read the body in any case, because an unread body keeps its connection open.
-      const text = await withNetworkError(() => readStart(body ?? empty(), MAX_ERROR_BYTES), { target, signal })
-      const redacted = withoutSecrets(text, [headers.Authorization ?? ''], '(token)')
-      throw status === 200 ? notJsonError(result) : statusError({ ...result, text: redacted }, 'watch')
+      const text = await withNetworkError(() => readStart(body, MAX_ERROR_BYTES), { target, signal })
+      // For an error status, `request` throws the same error as in `list`.
+      const replay = async () => new Response(text || null, response)
+      const advice = adviceFor('watch', options, namespace)
+      await context.request(target, { headers, timeoutMs: TIMEOUT_MS, advice, fetch: replay, signal })
+      throw notJsonError(target, response)
     },
 
     close: () => connections?.close(),
@@ -124,11 +122,15 @@ async function withNetworkError<T>(
   }
 }
 
-async function* eventsOf(body: AsyncIterable<Uint8Array>): AsyncGenerator<WatchEvent> {
+/** An error may quote what the server sent, and that may repeat the token. */
+async function* eventsOf(body: AsyncIterable<Uint8Array>, tokens: readonly string[]): AsyncGenerator<WatchEvent> {
   try {
-    for await (const line of readLines(body, MAX_LINE_BYTES)) yield readEvent(parseBoundedJson(line))
+    for await (const line of readLines(body, MAX_LINE_BYTES)) {
+      const event = readEvent(parseBoundedJson(line))
+      yield event.type === 'error' ? redact(event, tokens) : event
+    }
   } catch (cause) {
-    if (cause instanceof RollcallError) throw cause
+    if (cause instanceof RollcallError) throw redact(cause, tokens)
     const { code, message } = cause as NodeJS.ErrnoException
     const problem = `The Kubernetes watch was interrupted (${code ?? message}).`
     throw new RollcallError('watch_cut', `${problem} ${CHECK_PROXIES}`, { cause })
@@ -137,25 +139,14 @@ async function* eventsOf(body: AsyncIterable<Uint8Array>): AsyncGenerator<WatchE
 
 async function* empty(): AsyncGenerator<Uint8Array> {}
 
-function isJson({ headers }: Pick<HttpResponse, 'headers'>): boolean {
+function isJson({ headers }: Pick<Response, 'headers'>): boolean {
   return headers.get('content-type')?.startsWith('application/json') === true
 }
 
-function notJsonError({ headers, target }: Pick<HttpResponse, 'headers' | 'target'>): RollcallError {
+function notJsonError(target: string, { headers }: Pick<Response, 'headers'>): RollcallError {
   const type = firstLine(headers.get('content-type') ?? 'no content type')
   const message = `${target} returned ${type} instead of JSON. Check that it is a Kubernetes API server.`
   return new RollcallError('bad_answer', message)
-}
-
-/** Returns the message of a `Status` object; an empty string if the body is something else. */
-function messageOf(text: string): string {
-  try {
-    const { message } = parseBoundedJson(text) as { message?: unknown }
-    return typeof message === 'string' ? excerpt(message, 200) : ''
-  } catch (error) {
-    if (error instanceof RollcallError || error instanceof TypeError) return ''
-    throw error
-  }
 }
 
 /** Says which RBAC permission is missing, as a sentence without its period. */

@@ -7,11 +7,10 @@ import { isOlderVersion, type KubernetesOptions, kubernetesOptionsSchema } from 
 import { ownFamily } from '../../../core/sources/family.ts'
 import { basenameFor } from '../../../sources/shared/basename.ts'
 import { failureWaitMs } from '../../../sources/shared/rate-limit.ts'
-import type { Source, SourceContext } from '../../../sources/source.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { backoffMs, jitter } from '../../../core/common/backoff.ts'
 import { withDeadline } from '../../../runtime/with-timeout.ts'
-import { emitEvent } from '../../../runtime/emit-event.ts'
+import type { PluginContext, SourcePlugin } from '../plugin.ts'
 import { createApi, missingVerb } from './api.ts'
 import { createLatestQueue, type LatestQueue } from './latest-queue.ts'
 import { type Cursor, WATCH_START_MS, list, BOOKMARK_MS, type Reflector, watchOnce } from './reflector.ts'
@@ -48,26 +47,26 @@ const INTERVAL_MS = 5_000
  * `token_unreadable`, `not_in_cluster`, `namespace_unknown`, `too_many`, `watch_cut` and `watch_ended`.
  * https://kubernetes.io/docs/reference/using-api/api-concepts/#efficient-detection-of-changes
  */
-export function createKubernetesSource(seams: KubernetesSeams = {}): Source<KubernetesOptions> {
+export function createKubernetesPlugin(seams: KubernetesSeams = {}): SourcePlugin<KubernetesOptions> {
   const { clock = systemClock, inCluster = podConfig } = seams
   let hasWarned = false
 
-  async function open(options: KubernetesOptions, context: SourceContext): Promise<Reflector> {
+  async function open(options: KubernetesOptions, context: PluginContext): Promise<Reflector> {
     if (options.resource === 'endpoints' && !hasWarned) {
       hasWarned = true
-      emitEvent(context.log, { type: 'leaving_hidden', source: context.source }, ENDPOINTS_WARNING)
+      context.log.warn({ type: 'leaving_hidden', source: context.source }, ENDPOINTS_WARNING)
     }
     const basename = basenameFor(options.basename, context)
     const namespace = await findNamespace(options, inCluster)
     const naming = { options, basename, namespace, family: ownFamily(context.self) }
-    return { api: createApi({ options, namespace, context, inCluster, clock }), naming, context, clock }
+    return { api: createApi({ options, namespace, context, inCluster }), naming, context, clock }
   }
 
   return {
     options: kubernetesOptionsSchema,
     periodMs: 2 * BOOKMARK_MS,
 
-    async look(options, context) {
+    async look(options, context: PluginContext) {
       const at = context.now()
       const reflector = await open(options, context)
       try {
@@ -83,7 +82,7 @@ export function createKubernetesSource(seams: KubernetesSeams = {}): Source<Kube
       }
     },
 
-    async *watch(options, context) {
+    async *watch(options, context: PluginContext) {
       const ended = new AbortController()
       const signal = AbortSignal.any([context.signal, ended.signal])
       const queue = createLatestQueue<Observation>(signal)
@@ -102,7 +101,7 @@ export function createKubernetesSource(seams: KubernetesSeams = {}): Source<Kube
 
 interface ReflectorWatch {
   readonly queue: LatestQueue<Observation>
-  readonly context: SourceContext
+  readonly context: PluginContext
   readonly signal: AbortSignal
   readonly clock: Clock
 }
@@ -162,7 +161,7 @@ async function followFrom(
       if (signal.aborted) break
       if (!(thrown instanceof RollcallError)) throw thrown
       if (reflector !== undefined && isForbidden(thrown) && cursor.confirmedAt >= startedAt) {
-        if (!isPolling) emitEvent(log, { type: REFUSED, source }, describeWatchForbidden(reflector))
+        if (!isPolling) log.warn({ type: REFUSED, source }, describeWatchForbidden(reflector))
         isPolling = true
         await clock.sleep(jitter(intervalMs, clock), signal)
         continue
@@ -198,7 +197,7 @@ async function listAndWatch(
   // An old replica, or a server that was restored from a backup. In the second case the next list is no older than this one, and counts.
   if (isOlderVersion(resourceVersion, heldVersion)) {
     const reason = `the API server has older data (${resourceVersion}) than before (${heldVersion}): listing again`
-    emitEvent(context.log, { type: 'source_went_back', source }, reason)
+    context.log.warn({ type: 'source_went_back', source }, reason)
     return reason
   }
   cursor.confirmedAt = listedAt
