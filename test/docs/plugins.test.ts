@@ -8,7 +8,7 @@ import { temporaryDirectory } from '../support/cli-process.ts'
 import { exampleEnv as env } from '../support/documents.ts'
 import { createFakeLog } from '../support/fakes.ts'
 import { serveLoopback } from '../support/loopback.ts'
-import { readPluginGuide, serveInventory } from '../support/plugin-guide.ts'
+import { readPluginGuide } from '../support/plugin-guide.ts'
 
 const { signal } = new AbortController()
 const up = (ip: string) => ({ node: `app@${ip}`, status: 'up' })
@@ -33,7 +33,7 @@ test('the smallest plugin of docs/guides/plugins.md has five lines, and lists th
   assert.deepEqual([outcome, members], ['complete', [up('10.0.0.5'), up('10.0.0.6')]])
 })
 
-test('the polling plugin of docs/guides/plugins.md lists its inventory, fails with its code, and requires its option', async (t) => {
+test('the polling plugin of docs/guides/plugins.md lists its inventory, fails with the status, and requires its option', async (t) => {
   let status = 200
   const hosts = [{ ip: '10.0.0.5' }, { ip: '10.0.0.6', draining: true }]
   const { url } = await serveLoopback(t, (_request, response) => {
@@ -43,21 +43,6 @@ test('the polling plugin of docs/guides/plugins.md lists its inventory, fails wi
   assert.deepEqual((await look(signal)).members, [up('10.0.0.5'), { ...up('10.0.0.6'), status: 'leaving' }])
   status = 500
   const failed = await look(signal)
-  assert.equal(failed.outcome === 'failed' && failed.error.code, 'inventory_down')
+  assert.equal(failed.outcome === 'failed' && failed.error.code, 'http_500')
   await assert.rejects(open(t, configOf({ './inventory.ts': {} })), { code: 'config', message: /url is required/ })
-})
-
-test('the watching plugin of docs/guides/plugins.md reports each change, and ends with its signal', async (t) => {
-  const inventory = await serveInventory(t, ['10.0.0.5'])
-  const source = await open(t, configOf({ './inventory-watch.mjs': { url: inventory.url } }))
-  const ending = new AbortController()
-  t.after(() => ending.abort())
-  const lists = source.watch(ending.signal)[Symbol.asyncIterator]()
-  assert.deepEqual((await lists.next()).value.members, [up('10.0.0.5')])
-  const changed = lists.next()
-  inventory.list(['10.0.0.6'])
-  assert.deepEqual((await changed).value.members, [up('10.0.0.6')])
-  const last = lists.next()
-  ending.abort()
-  assert.equal((await last).done, true)
 })

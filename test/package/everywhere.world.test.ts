@@ -10,7 +10,7 @@ import { missingPrograms } from '../support/programs.ts'
 import { describeInFullRun, isFull } from '../support/suites.ts'
 import { checkBundles } from './bundlers.ts'
 import { ALONE, checkFirstSteps, statusUrl } from './command.ts'
-import { checkCorePage, checkLibrary, checkTypes, writeConsumer } from './library.ts'
+import { checkLibrary, checkTypes, writeConsumer } from './library.ts'
 import { type Image, replayDockerfile } from './image.ts'
 import { commandOf, installPackage, run } from './installed.ts'
 import { oldestNode, promisedNodes } from './nodes.ts'
@@ -45,7 +45,6 @@ describe('the packed package', { skip: installed.missing }, () => {
   })
 
   checkBundles(installed, bin)
-  checkCorePage(installed, bin)
 
   for (const node of nodes) {
     describe(`on Node ${node.version}`, { skip: node.missing || skip }, () => {

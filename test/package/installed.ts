@@ -24,9 +24,15 @@ const SOURCES = [
   'tsconfig.build.json',
   'wrangler.toml',
 ]
-const PUBLISHED = ['package.json', ...manifest.files.filter((name) => name !== 'dist')]
+const PUBLISHED = ['package.json', ...manifest.files.filter((name) => !/^dist$|^!/.test(name))]
 // Files that an older build or a user may have left in a checkout. They must not be published.
-const STRAYS = ['dist/core/removed.js', 'dist/agent/chunks/agent-OLD.js', 'test/stray.test.ts', 'rollcall-state.json']
+const STRAYS = [
+  'dist/core/removed.js',
+  'dist/agent/chunks/agent-OLD.js',
+  'test/stray.test.ts',
+  'examples/elixir/_build/stray',
+  'rollcall-state.json',
+]
 const UNREACHABLE = /npm error code (ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ETIMEDOUT|ENETUNREACH|ENOTCACHED)/
 const QUICK = [
   '--prefer-offline',
@@ -120,7 +126,7 @@ export function commandOf({ directory }: Installed, { bin }: PromisedNode): Comm
 /** Builds and packs a copy of the sources in the directory `top`, so that the checkout does not change. */
 export async function pack(top: string): Promise<{ tarball: string; cli: string }> {
   const checkout = join(top, 'checkout')
-  const filter = (path: string) => !/infra.aws.(node_modules|dist)$/.test(path)
+  const filter = (path: string) => !/(infra.aws|examples.[\w-]+).(node_modules|dist)$/.test(path)
   for (const name of [...SOURCES, ...PUBLISHED])
     await cp(join(ROOT, name), join(checkout, name), { recursive: true, filter })
   for (const name of STRAYS) {

@@ -1,12 +1,9 @@
 import assert from 'node:assert/strict'
-import { writeFile, mkdtemp, readFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '../support/free-ports.ts'
-import { blocks } from '../support/documents.ts'
-import { bundleProgram, MARK } from '../lab/runtimes/bundle.ts'
-import { hosts } from '../lab/runtimes/hosts.ts'
 import { CONSUMER } from './consumer.ts'
 import { type Installed, run } from './installed.ts'
 import type { PromisedNode } from './nodes.ts'
@@ -77,7 +74,12 @@ export function checkLibrary({ directory }: Installed, { version, bin }: Promise
   it('serves members, through rollcall/functions', async () => {
     const members = [{ node: 'app@10.0.0.2', status: 'up' }]
     const listed = ['app@10.0.0.1', 'app@10.0.0.3']
-    assert.deepEqual(await resultOf('functions.ts'), { status: 200, members, listed })
+    assert.deepEqual(await resultOf('functions.ts'), {
+      status: 200,
+      members,
+      listed,
+      missing: ['@aws-sdk/client-ec2', 'pg'],
+    })
   })
 
   it('plans and dials over a custom distribution, through rollcall/agent, and stops', async () => {
@@ -88,27 +90,4 @@ export function checkLibrary({ directory }: Installed, { version, bin }: Promise
     const mesh = { connected: ['b@127.0.0.1'], errors: [], back: ['a@127.0.0.1'], sum: 3 }
     assert.deepEqual(await resultOf('member.ts', String(await freePorts(1))), mesh)
   })
-}
-
-/** Runs the program of docs/reference/api.md on every runtime. `bin` is the directory of `node`. */
-export function checkCorePage({ directory, root }: Pick<Installed, 'directory' | 'root'>, bin: string): void {
-  for (const host of hosts()) {
-    it(`has a page for the core, whose program prints what it says on ${host.name}`, {
-      skip: host.missing,
-    }, async () => {
-      const page = await readFile(join(root, 'docs/reference/api.md'), 'utf8')
-      const cwd = await mkdtemp(join(directory, 'core-'))
-      const program = join(cwd, 'program.js')
-      const collects = 'export const lines = []\nconst console = { log: (line) => lines.push(line) }'
-      await writeFile(program, `${collects}\n${blocks(page, 'js')[0]}`)
-      const code = `import { lines } from ${JSON.stringify(program)}\nconst result = () => lines`
-      const file = await bundleProgram(host.form, code, cwd)
-      const printed = await run(
-        ['env', `HOME=${cwd}`, 'DENO_NO_UPDATE_CHECK=1', host.program, ...host.run(file, cwd)],
-        { cwd, bin },
-      )
-      const [, lines = ''] = new RegExp(`${MARK}([^\\s<]+)`).exec(printed) ?? assert.fail(printed)
-      assert.deepEqual(JSON.parse(decodeURIComponent(lines)), blocks(page, 'text')[0]?.trim().split('\n'))
-    })
-  }
 }

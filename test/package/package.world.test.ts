@@ -41,7 +41,9 @@ async function importsOf(file: string): Promise<string[]> {
 async function reached(file: string, seen = new Set<string>()): Promise<Set<string>> {
   if (seen.has(file)) return seen
   seen.add(file)
-  const paths = (await importsOf(file)).filter((path) => path.startsWith('.'))
+  // Two declarations import the program's own Hono and zod, from outside the package.
+  const isInside = (path) => path.startsWith('.') && !join(file, '..', path).startsWith('..')
+  const paths = (await importsOf(file)).filter(isInside)
   for (const path of paths) {
     await reached(join(file, '..', file.endsWith('.d.ts') ? path.replace(/\.ts$/, '.d.ts') : path), seen)
   }
@@ -78,10 +80,19 @@ describe('the packed package', { skip: missing }, () => {
     const others = ['dist/agent/THIRD-PARTY-NOTICES', 'LICENSE', 'package.json']
     // The bundle.ts that `init lambda` writes, in every release, uses these instead of the whole AWS clients.
     const parts = ['cloudmap', 'dynamodb', 'ec2'].map((name) => `dist/sources/aws/${name}-client.js`)
+    // `createApp` imports this one where a bundler cannot see it.
+    parts.push('dist/functions/library/optional-packages.js')
     for (const file of parts) await reached(file, reachable)
     const expected = new Set([...reachable, ...assets, ...others].map(moduleOf))
-    const files = (await filesOf()).filter((file) => !/^(docs|clients|infra)\/|\.md$/.test(file))
+    const files = (await filesOf()).filter((file) => !/^(docs|clients|examples|infra)\/|\.md$/.test(file))
     assert.deepEqual([...new Set(files.map(moduleOf))].toSorted(), [...expected].toSorted())
+  })
+
+  it('has no build output of an example', async () => {
+    assert.deepEqual(
+      (await filesOf()).filter((file) => /^examples\/.*(_build|node_modules)/.test(file)),
+      [],
+    )
   })
 
   it('has documents whose links point to files in it, so that a registry can show them', async () => {
@@ -114,7 +125,7 @@ describe('the packed package', { skip: missing }, () => {
   it('imports only Node and its dependencies', async () => {
     // The command is a bundle without other modules, so it is skipped here.
     const modules = (await filesOf()).filter(
-      (file) => /\.[jt]s$/.test(file) && !/agent\/(cli|chunks\/.*)\.js$/.test(file),
+      (file) => /^dist\/.*\.[jt]s$/.test(file) && !/agent\/(cli|chunks\/.*)\.js$/.test(file),
     )
     const imported = (await Promise.all(modules.map(importsOf))).flat()
     const others = imported.filter((path) => !path.startsWith('.') && !path.startsWith('node:'))

@@ -1,0 +1,18 @@
+defmodule Shop.Application do
+  use Application
+
+  @impl true
+  def start(_type, _args) do
+    children = [
+      # The client comes first, because its start waits for the peers.
+      {:rollcall,
+       url: System.get_env("ROLLCALL_URL"),
+       token: fn -> System.get_env("ROLLCALL_TOKEN") end,
+       topology: "web",
+       register: true},
+      Shop.Peers
+    ]
+
+    Supervisor.start_link(children, strategy: :one_for_one)
+  end
+end

@@ -1,0 +1,18 @@
+// A Hono app with a discovery function at /discovery. server.ts runs it on Node.js, and wrangler.toml on workerd.
+import { Hono } from 'hono'
+import { parseConfig } from 'rollcall/core'
+import { createApp } from 'rollcall/functions'
+
+// The keys are those of rollcall.yaml. Before you deploy this, replace `none` with a token from `rollcall token`. The
+// `memory` store fits a single process only: docs/guides/hono.md has the others.
+const config = parseConfig({
+  topologies: { web: { sources: [{ registry: { store: 'memory' } }] } },
+  auth: 'none',
+})
+const discovery = createApp(config)
+
+const app = new Hono()
+app.get('/', (c) => c.text('This is your app. The discovery function is at /discovery/.\n'))
+app.route('/discovery', discovery)
+
+export default app
