@@ -22,7 +22,7 @@ import { chooseStores } from './stores/default.ts'
 import { stores } from './stores/index.ts'
 import { createSqliteStores, type SqliteStores } from './stores/sqlite.ts'
 
-/** The options of {@link serve}. */
+/** The options of `serve`. */
 export interface ServeOptions {
   /** The config that `parseConfig` gives, or the part of it that a function reads. */
   config: FunctionConfig

@@ -1,9 +1,11 @@
 // npm run reference
 // Generates docs/reference/configuration.md, and the first table and example of docs/reference/sources.md, from the config's JSON Schema.
+// It also writes the page of exports-page.ts.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { configJsonSchema } from '../cli/config/schema.ts'
 import { SOURCES } from '../cli/config/sources.ts'
 import type { JsonSchema } from '../core/schema/editor-rules.ts'
+import { exportsPage } from './exports-page.ts'
 
 const HEAD = `# Configuration
 
@@ -212,5 +214,6 @@ function escape(text: string): string {
 // npm runs a script in the root of the repository.
 if (import.meta.main) {
   writeFileSync('docs/reference/configuration.md', configurationPage())
+  writeFileSync('docs/reference/exports.md', exportsPage())
   writeFileSync('docs/reference/sources.md', sourcesPage(readFileSync('docs/reference/sources.md', 'utf8')))
 }

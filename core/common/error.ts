@@ -37,8 +37,8 @@ export class RollcallError extends Error {
 }
 
 /**
- * The same class, typed to accept any code. The package exports it as `RollcallError`, because users' plugins and distributions have their own
- * codes. rollcall itself uses it only to pass on a code that it was given.
+ * The error that rollcall throws, with a stable `code`. This is the class above, typed to accept any code, because
+ * users' plugins and distributions have their own. rollcall itself uses it only to pass on a code that it was given.
  */
 export const AnyCodeError = RollcallError as typeof RollcallError &
   (new (
@@ -46,7 +46,7 @@ export const AnyCodeError = RollcallError as typeof RollcallError &
     message: string,
     options?: Details,
   ) => RollcallError)
-/** An error from rollcall, or from a user's program. */
+// An error from rollcall, or from a user's program.
 export type AnyCodeError = RollcallError
 
 /**

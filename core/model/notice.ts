@@ -5,7 +5,7 @@ import { joinMessages } from '../common/excerpt.ts'
 export const NOTICE_KINDS = ['partial', 'empty', 'warning', 'info'] as const
 
 /**
- * Something that a source says about its response:
+ * Something that a source says about its response, such as why it is incomplete. The kinds are:
  * - `partial`: why the list may be incomplete.
  * - `empty`: why the list is empty, such as NXDOMAIN.
  * - `warning`: something to check, such as a listed address without a node.

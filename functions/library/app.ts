@@ -41,7 +41,7 @@ export function createApp(options: ConfigWithOptions): DiscoveryApp {
 }
 
 /**
- * Builds the same app without defaults, so that a bundle contains only the sources, stores and routes that you pass.
+ * Builds a discovery function without defaults, so that a bundle has only the sources, stores and routes that you pass.
  *
  * @example
  * const app = createMinimalApp({ topologies, auth, loaders: { static: async () => mine }, log: console })
@@ -51,7 +51,8 @@ export function createMinimalApp(options: AppOptions): DiscoveryApp {
 }
 
 /**
- * Builds a minimal app without registration and long polling. Throws `config` if a topology has a registry.
+ * Builds a discovery function without defaults, registration and long polling. Throws `config` if a topology has a
+ * registry.
  *
  * @example
  * const app = createReadOnlyApp({ topologies, auth, loaders: portableSources, log: createConsoleLog('info') })

@@ -22,7 +22,7 @@ export interface LeaseStore {
   change(node: string, decide: Decide): Promise<LeaseChange>
 }
 
-/** The options of {@link OpenStore}. */
+/** The options of `OpenStore`. */
 export interface StoreOptions {
   /** The topology's name. */
   topology: string
