@@ -214,6 +214,12 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       test: 'test/agent/plugins/rancher.test.ts',
     },
     {
+      text: "8 MiB for a plugin's request, by default",
+      name: 'MAX_BYTES',
+      file: 'agent/plugins/request.ts',
+      test: 'test/agent/plugins/interface.test.ts',
+    },
+    {
       text: '32 MiB from EC2 or Cloud Map',
       name: 'MAX_BYTES',
       file: 'sources/aws/service.ts',

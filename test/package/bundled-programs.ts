@@ -41,6 +41,17 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
       return (await (await app.request('${PATH}')).json()).members.map(({ node }) => node)`,
     gives: [NODE, 'app@10.0.0.3'],
   },
+  'serves with its defaults, and says which are not in a bundle': {
+    entry: 'rollcall/functions',
+    names: 'createApp',
+    body: `const dns = { query: 'web.test', basename: 'app', server: url + '/dns-query' }
+      const ec2 = { region: 'eu-west-1', endpoint: url, basename: 'app', tags: { app: 'web' } }
+      const registry = { store: 'postgres', url: url.replace('http', 'postgres') }
+      const app = createApp({ ...parse(configOf({ dns }, { ec2 }, { registry })), log, freshWaitMs: 60000 })
+      const { sources } = await (await app.request('${PATH}')).json()
+      return sources.map(({ outcome, error }) => error?.message.replace(/.*config, | }.*/g, '') ?? outcome)`,
+    gives: ['complete', 'loaders: portableSources', 'stores'],
+  },
   'responds to a request': {
     entry: 'rollcall/functions/worker',
     names: 'createWorker',
@@ -111,7 +122,7 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
 /** A program's source, which prints `gives` and its result. It avoids top-level `await`, which esbuild's default formats do not support. */
 export function textOf({ entry, names, body }: Program, url: string): string {
   return `import { ${names} } from '${entry}'
-    ${/[ (]parse\(/.test(body) ? "import { parseConfig } from 'rollcall/core'" : ''}
+    ${/(?<!JSON\.)parse\(/.test(body) ? "import { parseConfig } from 'rollcall/core'" : ''}
     const url = '${url}'
     const log = { debug() {}, info() {}, warn() {}, error() {} }
     const configOf = (...sources) => ({ topologies: { web: { sources } }, auth: 'none' })

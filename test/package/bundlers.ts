@@ -12,6 +12,7 @@ import { createWorker } from '../../functions/worker-host.ts'
 import { serveLoopback } from '../support/loopback.ts'
 import { startBrowser } from '../support/browser.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { partsOf } from '../support/worker-bundle.ts'
 import { installed } from '../lab/runtimes/hosts.ts'
 import { NODE, PROGRAMS, textOf } from './bundled-programs.ts'
 import { type Installed, run } from './installed.ts'
@@ -81,6 +82,27 @@ export function checkBundles({ directory }: Pick<Installed, 'directory'>, bin: s
       assert.ok(length > 5_000 && length <= kB * 1_000, `${length} bytes`)
     })
   }
+
+  /** The files in a bundle with one export of `rollcall/functions`, and its compressed size. */
+  async function bundleOf(name: string) {
+    const stdin = { contents: `export { ${name} } from 'rollcall/functions'`, resolveDir: directory }
+    const options = { stdin, bundle: true, minify: true, format: 'esm', write: false, metafile: true } as const
+    const { outputFiles, metafile } = await build(options)
+    const files = partsOf(metafile).flatMap(([file, bytes]) => (bytes > 0 ? file : []))
+    return { files: files.join('\n'), bytes: gzipSync(outputFiles[0].contents).length }
+  }
+
+  it('adds no source, store or page to a bundle with createMinimalApp, which has at most 59 kB', async () => {
+    const { files, bytes } = await bundleOf('createMinimalApp')
+    assert.doesNotMatch(files, /dist\/(sources\/(dns|aws|http)|functions\/stores|runtime\/page)/)
+    assert.ok(bytes <= 59_000, `${bytes} bytes`)
+  })
+
+  it('adds no import of an optional package to a bundle with createApp', async () => {
+    const { files } = await bundleOf('createApp')
+    assert.match(files, /runtime\/page/)
+    assert.doesNotMatch(files, /sources\/optional/)
+  })
 
   describe('in a bundle', { skip: VITE.missing || missingPrograms('chromium') }, () => {
     let chromium: Awaited<ReturnType<typeof startBrowser>>

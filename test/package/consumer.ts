@@ -29,7 +29,7 @@ export const client: Client = createClient({ url: 'http://127.0.0.1', topology: 
 export const member: Member = up('app@10.0.0.1')
 `,
 
-  'plugin.ts': `import type { CustomSource, SourcePlugin } from 'rollcall/agent'
+  'plugin.ts': `import type { CustomSource, PluginContext, SourcePlugin } from 'rollcall/agent'
 
 export const names = { look: () => ['app@10.0.0.1'] } satisfies SourcePlugin
 export const members: SourcePlugin<{ ip: string }> = {
@@ -40,6 +40,14 @@ export const members: SourcePlugin<{ ip: string }> = {
 }
 // @ts-expect-error A member has a node name.
 export const wrong: SourcePlugin = { look: () => [{ status: 'up' }] }
+
+export const complete: SourcePlugin<{ url: string }> = {
+  look: async ({ url }, { request }: PluginContext) => (await request(url)).json((body) => body as string[]),
+  leave: async ({ url }, { request }) => void (await request(url, { method: 'DELETE' })),
+  // @ts-expect-error The options have their type here too.
+  listenMs: ({ heartbeat }) => heartbeat,
+  periodMs: 60_000,
+}
 
 // The caller of a CustomSource gets observations, never an array.
 export async function outcomeOf(source: CustomSource, ...given: Parameters<Required<CustomSource>['look']>): Promise<unknown> {
@@ -77,7 +85,14 @@ const own = createApp({
 })
 await own.request('/v1/topologies/web/members/app@10.0.0.3', { method: 'PUT', body: '{"id":"1"}' })
 const listed = (await (await own.request('/v1/topologies/web/members')).json()) as { members: { node: string }[] }
-export const result = { status: response.status, members, listed: listed.members.map(({ node }) => node) }
+
+// With the defaults, which load the sources that need an optional package only when they are used.
+const ec2 = { region: 'eu-west-1', endpoint: 'http://127.0.0.1:1', basename: 'app', tags: { app: 'web' } }
+const sources = [{ ec2 }, { registry: { store: 'postgres', url: 'postgres://127.0.0.1:1/a' } }]
+const plain = createApp({ ...parseConfig({ topologies: { web: { sources } }, auth: 'none' }), log, freshWaitMs: 60_000 })
+const plan = await plain.request('/v1/topologies/web/plan', { method: 'POST', body: '{"self":"app@10.0.0.1","connected":[]}' })
+const missing = [...(await plan.text()).matchAll(/The package (\\S+) is not installed/g)].map(([, name]) => name)
+export const result = { status: response.status, members, listed: listed.members.map(({ node }) => node), missing: [...new Set(missing)].sort() }
 `,
 
   'agent.ts': `import { createAgent, type Distribution } from 'rollcall/agent'
