@@ -1,11 +1,13 @@
 // The apps of `rollcall/functions`, for a program's own host. rollcall's hosts call api/app.ts directly, so their
 // bundles contain nothing of this directory.
+import { RollcallError } from '../../core/common/error.ts'
 import type { FunctionConfig } from '../../core/config/function-config.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
 import type { Log } from '../../runtime/log.ts'
 import { buildApp, buildReadOnlyApp } from '../api/app.ts'
 import type { RegistryAppOptions } from '../api/registry-app.ts'
-import { defaultLoaders, defaultRoutes, defaultStores } from './defaults.ts'
+import { defaultLoaders, defaultRoutes, defaultStores, defaultTransports } from './defaults.ts'
+import { renamedOptionsOf } from './deprecated.ts'
 import { withMountableRoutes } from './mount.ts'
 import { type AppOptions, toHostOptions } from './options.ts'
 import type { DiscoveryApp } from './program-hono.ts'
@@ -34,10 +36,13 @@ interface ConfigWithOptions extends Omit<AppOptions, 'loaders' | 'log' | 'stores
  * app.route('/discovery', createApp(config))
  */
 export function createApp(options: ConfigWithOptions): DiscoveryApp {
+  requireParsed(options)
   const { loaders = defaultLoaders, stores = defaultStores, log = { level: 'info' } } = options
   // Earlier releases required `loaders` and had no page. A program of that time may have its own route at `/`.
   const { routes = options.loaders === undefined ? defaultRoutes : {} } = options
-  return createMinimalApp({ ...options, loaders, stores, routes, log: isLog(log) ? log : createConsoleLog(log.level) })
+  const transports = renamedOptionsOf(options).transports ?? defaultTransports()
+  const logger = isLog(log) ? log : createConsoleLog(log.level)
+  return createMinimalApp({ ...options, loaders, stores, routes, transports, log: logger })
 }
 
 /**
@@ -65,6 +70,14 @@ function build(buildRoutes: typeof buildApp, options: AppOptions): DiscoveryApp 
   // `pageRoutes` is recognized by a file of the page. Importing it would add the page to every bundle.
   const hasPage = options.routes?.['/status.css'] !== undefined
   return withMountableRoutes(buildRoutes(toHostOptions(options)), { hasPage, hasCors: options.cors !== undefined })
+}
+
+/** JavaScript has no types to catch this mistake. */
+function requireParsed({ topologies }: ConfigWithOptions): void {
+  const sources = Object.values(topologies).flatMap((topology) => topology.sources)
+  if (sources.every((source) => source.kind !== undefined)) return
+  const advice = 'Call createApp(parseConfig(config)), with parseConfig from rollcall/core.'
+  throw new RollcallError('config', `createApp got a config that is not parsed. ${advice}`)
 }
 
 /** A logger such as pino has a `level` too. */

@@ -4,6 +4,8 @@ import { parseConfig } from '../../../core/index.ts'
 import { createApp, createMinimalApp, portableSources, stores } from '../../../functions/index.ts'
 import { defaultLoaders, defaultStores } from '../../../functions/library/defaults.ts'
 import { createMemoryLog } from '../../support/scripted.ts'
+import { certificateFiles, serveTls, withoutTls } from '../../support/tls-servers.ts'
+import { HANG_MS } from '../../support/until.ts'
 
 const MEMBERS = '/v1/topologies/web/members'
 const topologies = { web: { sources: [{ static: { nodes: ['app@10.0.0.1'] } }, { registry: { store: 'memory' } }] } }
@@ -32,6 +34,18 @@ describe('createApp with only a config', () => {
     assert.equal(mock.callCount(), 0)
     await createApp(configAt('info')).request('/healthz')
     assert.equal(JSON.parse(mock.calls[0].arguments[0]).path, '/healthz')
+  })
+
+  it('trusts the CA in the caFile of a source', { skip: withoutTls }, async (t) => {
+    const { url } = await serveTls(t, 'good', (_request, response) => response.end('[{"name":"app@10.0.0.1"}]'))
+    const http = { url, caFile: certificateFiles().ca, node: '{name}', timeout: HANG_MS }
+    const config = parseConfig({ topologies: { web: { sources: [{ http }] } }, auth: 'none', log: { level: 'silent' } })
+    const { members } = await (await createApp({ ...config, freshWaitMs: HANG_MS }).request(MEMBERS)).json()
+    assert.deepEqual(members, [{ node: 'app@10.0.0.1', status: 'up' }])
+  })
+
+  it('says to call parseConfig if the config is not parsed', () => {
+    assert.throws(() => createApp({ topologies }), { code: 'config', message: /parseConfig/ })
   })
 
   it('refuses every caller if the config has no auth', async () => {
