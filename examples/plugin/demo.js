@@ -8,14 +8,18 @@ const env = { INVENTORY_URL: inventory.url, COOKIE: randomUUID() }
 const a = createAgent(await readConfig('rollcall.yaml', { ...env, NODE: 'a@127.0.0.1' }))
 const b = createAgent(await readConfig('rollcall.yaml', { ...env, NODE: 'b@127.0.0.1' }))
 
-/** Resolves when an event of this type has occurred at node a. */
+/** Resolves when node a has an event of this type about node b. */
 function next(type) {
   return new Promise((resolve) => {
-    a.on(type, ({ node }) => resolve(console.log(`a@127.0.0.1: ${type} ${node}`)))
+    a.on(type, ({ node }) => {
+      if (node !== 'b@127.0.0.1') return
+      console.log(`a@127.0.0.1: ${type} ${node}`)
+      resolve()
+    })
   })
 }
 
-const connected = next('nodeup')
+const connected = Promise.all([next('member_listed'), next('nodeup')])
 await a.start()
 await b.start()
 await connected

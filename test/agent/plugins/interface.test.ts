@@ -239,3 +239,18 @@ it("a plugin's options may be a schema of another version of zod", async () => {
   assert.deepEqual(nodesOf(await (await open(plugin, { port: '${PORT}' })).look(signal)), ['app@10.0.0.81'])
   await assert.rejects(open(plugin, { port: 'http' }), { code: 'config', message: /port: expected a number/ })
 })
+
+it('a plugin emits an event of sources by logging its type, once', async (t) => {
+  const plugin = {
+    look(_options, { log, source }) {
+      log.warn({ type: 'watch_refused', source }, 'polling instead')
+      return [A]
+    },
+  }
+  const agent = createAgent(configOf(plugin), { distribution: createFakeMesh(A), log: createFakeLog() })
+  t.after(() => agent.stop())
+  const sources = []
+  agent.on('watch_refused', ({ source }) => sources.push(source))
+  await agent.discover()
+  assert.deepEqual(sources, ['mine'])
+})
