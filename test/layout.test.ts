@@ -110,7 +110,8 @@ test("the agent's state machine is pure: it imports only the core, and has no cl
 })
 
 // What a built-in plugin may import besides its own files and the pure core. These are types, and helpers that get
-// nothing from the agent, so a user's plugin can have the same. The agent's HTTP client and its events are not among them.
+// nothing from the agent, so a user's plugin can have the same. The agent's HTTP client and its events are not
+// among them.
 const PLUGIN_NEEDS = [
   'agent/plugins/plugin.ts',
   'beam/etf/codec.ts',

@@ -104,11 +104,13 @@ export function adaptPlugin<Options>(
             yield checkResult(next.value, { source: context.source, at: context.now() })
           }
         } catch (error) {
-          // `fetch` and the timers of Node.js throw at an abort. That is the normal end of a watch, and its last result still counts.
+          // `fetch` and the timers of Node.js throw at an abort. That is the normal end of a watch, and its last
+          // result still counts.
           if (!context.signal.aborted) throw explain(error, context)
         } finally {
           end()
-          // It is not awaited, because a plugin that has failed may never continue. An error of its cleanup changes nothing.
+          // It is not awaited, because a plugin that has failed may never continue. An error of its cleanup
+          // changes nothing.
           run(() => results.return()).catch(() => undefined)
         }
       },

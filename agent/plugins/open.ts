@@ -2,7 +2,8 @@
 // validation and redaction, and polls those that have no watch. A path or a package name is a user's plugin, which custom.ts loads.
 //
 // A built-in is declared in core/sources/ and listed in core/config/source-kinds.ts. Its I/O is in this directory, and
-// has a line in `allSources` below. Kubernetes, Rancher and gossip are plugins like a user's; rancher/ is a short example.
+// has a line in `allSources` below. Kubernetes, Rancher and gossip are plugins like a user's. rancher/ is a short
+// example.
 import type { SourceConfig } from '../../core/config/config.ts'
 import type { SourceKind } from '../../core/config/source-kinds.ts'
 import { RollcallError } from '../../core/common/error.ts'

@@ -14,7 +14,7 @@ export type PluginResult = readonly (NodeName | (Pick<Member, 'node'> & Partial<
 export interface PluginContext extends SourceContext {
   /**
    * Sends an HTTP request with a timeout and a size limit. It follows no redirect, and keeps the tokens in `headers`
-   * out of every message. Throws `http_<status>` unless the status is 2xx, and the agent then honours `Retry-After`.
+   * out of every message. Throws `http_<status>` unless the status is 2xx, and polling then honours `Retry-After`.
    * Also throws `timeout`, `unreachable`, `tls_…`, and `bad_answer` for a response that is too large.
    */
   readonly request: (url: string | URL, options?: PluginRequestOptions) => Promise<PluginResponse>

@@ -26,8 +26,8 @@ export const IPV4 = /^((25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(\.(?!$)|$)){4}$/
 const MAX_IPV6_CHARACTERS = 45
 
 /**
- * Whether `text` is a node name, such as `app@10.0.0.1`. It must match {@link NODE_NAME} and have at most 255 bytes. It may
- * contain quotes, so never put it into code.
+ * Whether `text` is a node name, such as `app@10.0.0.1`. It must match {@link NODE_NAME} and have at most 255 bytes.
+ * It may contain quotes, so never put it into code.
  */
 export function isNodeName(text: unknown): text is NodeName {
   return typeof text === 'string' && text.length <= 255 && NODE_NAME.test(text)

@@ -1,4 +1,4 @@
-// Two JavaScript nodes find each other through the plugin. Then one leaves, and the other learns of it from the inventory.
+// Two JavaScript nodes find each other through the plugin. Then one leaves, and the inventory tells the other.
 import { randomUUID } from 'node:crypto'
 import { createAgent, readConfig } from 'rollcall/agent'
 import { startInventory } from './inventory.js'

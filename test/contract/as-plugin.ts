@@ -1,4 +1,4 @@
-// Runs the source contract on a built-in plugin that is loaded as a user's plugin is: from a file that the config names.
+// Runs the source contract on a built-in plugin that is loaded as a user's plugin is: from a file in the config.
 import { loadCustomSource } from '../../agent/plugins/custom.ts'
 import { createGossipPlugin } from '../../agent/plugins/gossip/plugin.ts'
 import { createKubernetesPlugin } from '../../agent/plugins/kubernetes/plugin.ts'
