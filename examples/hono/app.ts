@@ -4,7 +4,7 @@ import { parseConfig } from 'rollcall/core'
 import { createApp } from 'rollcall/functions'
 
 // The keys are those of rollcall.yaml. Before you deploy this, replace `none` with a token from `rollcall token`. The
-// `memory` store fits a single process only: docs/guides/hono.md has the others.
+// `memory` store fits a single process only, so not a deployed Worker: see docs/guides/hono.md.
 const config = parseConfig({
   topologies: { web: { sources: [{ registry: { store: 'memory' } }] } },
   auth: 'none',
