@@ -86,10 +86,14 @@ export async function established(
     } catch (cause) {
       socket.destroy()
       signal?.throwIfAborted()
-      const overdue = Object.assign(new Error(`no response within ${timeoutMs} ms`), { code: 'ETIMEDOUT' })
-      throw failure(limit.aborted ? overdue : cause)
+      throw failure(limit.aborted ? timedOut(timeoutMs) : cause)
     }
   })
+}
+
+/** The cause of an error after a wait of `ms`. Callers tell it from a quick failure by its code. */
+export function timedOut(ms: number): Error {
+  return Object.assign(new Error(`no response within ${ms} ms`), { code: 'ETIMEDOUT' })
 }
 
 /** The message of any thrown value. For an AggregateError, as after a dial to several addresses, the messages of all its errors. */

@@ -5,7 +5,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import { excerpt, listNames } from '../../core/common/excerpt.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { openTcp, type SocketSeam } from '../open-socket.ts'
-import { causeOf, STEP_TIMEOUT_MS } from '../socket.ts'
+import { causeOf, STEP_TIMEOUT_MS, timedOut } from '../socket.ts'
 
 /** The default port of epmd, registered with IANA. */
 export const EPMD_PORT = 4369
@@ -180,7 +180,8 @@ async function query(request: number, body: string, options: EpmdOptions, maxByt
       }
     } catch (error) {
       signal?.throwIfAborted()
-      throw error instanceof RollcallError ? error : unreachable(options, error)
+      if (error instanceof RollcallError) throw error
+      throw unreachable(options, limit.aborted ? timedOut(timeoutMs) : error)
     } finally {
       socket.destroy()
     }
@@ -196,10 +197,6 @@ function open(options: EpmdOptions): Promise<Duplex> {
 
 function at({ host, port = EPMD_PORT }: EpmdOptions): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
-}
-
-function timedOut(ms: number): Error {
-  return new Error(`no response within ${ms} ms`)
 }
 
 function unreachable(options: EpmdOptions, cause: unknown): RollcallError {
