@@ -26,8 +26,17 @@ export function readHooks<Options>(plugin: SourcePlugin<Options>): Hooks<Options
     )
   }
 
+  /** A getter may depend on state that the plugin sets only in its first lookup. */
+  function read(name: 'leave' | 'listenMs' | 'periodMs'): unknown {
+    try {
+      return plugin[name]
+    } catch (error) {
+      return ignore(name, `it threw ${excerpt(String(error))}`)
+    }
+  }
+
   function method(name: 'leave' | 'listenMs'): ((...given: unknown[]) => unknown) | undefined {
-    const member = plugin[name]
+    const member = read(name)
     if (typeof member === 'function') return member.bind(plugin)
     return member === undefined ? undefined : ignore(name, 'it is not a function')
   }
@@ -37,6 +46,7 @@ export function readHooks<Options>(plugin: SourcePlugin<Options>): Hooks<Options
     return ignore(name, `${excerpt(value)} is not a positive number of milliseconds`)
   }
 
+  const ownPeriodMs = read('periodMs')
   const ownListenMs = method('listenMs')
 
   function listenMs(options: Options): number | undefined {
@@ -49,7 +59,7 @@ export function readHooks<Options>(plugin: SourcePlugin<Options>): Hooks<Options
 
   return {
     leave: method('leave'),
-    periodMs: plugin.periodMs === undefined ? undefined : duration('periodMs', plugin.periodMs),
+    periodMs: ownPeriodMs === undefined ? undefined : duration('periodMs', ownPeriodMs),
     listenMs: ownListenMs && listenMs,
     takeWarnings: () => warnings.splice(0),
   }

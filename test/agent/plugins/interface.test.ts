@@ -254,3 +254,11 @@ it('a plugin emits an event of sources by logging its type, once', async (t) => 
   await agent.discover()
   assert.deepEqual(sources, ['mine'])
 })
+
+for (const name of ['leave', 'periodMs', 'listenMs']) {
+  it(`a plugin whose getter ${name} throws lists its nodes, with a warning`, async () => {
+    const source = await open(Object.defineProperty({ look }, name, { get: () => assert.fail('not connected yet') }))
+    assert.deepEqual(nodesOf(await source.look(signal)), [A, B])
+    assert.match(source.log.lines.join('\n'), new RegExp(`plugin's ${name}`))
+  })
+}
