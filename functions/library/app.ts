@@ -12,12 +12,16 @@ import { withMountableRoutes } from './mount.ts'
 import { type AppOptions, toHostOptions } from './options.ts'
 import type { DiscoveryApp } from './program-hono.ts'
 
-/** A config from `parseConfig`, and any of the {@link AppOptions}. */
-interface ConfigWithOptions extends Omit<AppOptions, 'loaders' | 'log' | 'stores' | 'routes'> {
-  /** The kinds of source that this host can query. @default those of `portableSources` */
-  loaders?: AppOptions['loaders'] | undefined
+/** A config from `parseConfig`, with `loaders` and any of the other {@link AppOptions}. */
+interface ConfigWithLoaders extends Omit<AppOptions, 'log'> {
   /** A logger, or the `log` of a config. @default JSON lines on the console, from the level `info` */
   log?: Log | FunctionConfig['log'] | undefined
+}
+
+/** A config from `parseConfig`, and any of the {@link AppOptions}. */
+interface ConfigWithOptions extends Omit<ConfigWithLoaders, 'loaders' | 'stores' | 'routes'> {
+  /** The kinds of source that this host can query. @default those of `portableSources` */
+  loaders?: AppOptions['loaders'] | undefined
   /** The stores for leases on this host. @default those of `stores` */
   stores?: AppOptions['stores']
   /** More routes, by path. @default the status page and `/openapi.json`, unless `loaders` is set */
@@ -36,22 +40,20 @@ interface ConfigWithOptions extends Omit<AppOptions, 'loaders' | 'log' | 'stores
  * app.route('/discovery', createApp(config))
  */
 export function createApp(options: ConfigWithOptions): DiscoveryApp {
-  requireParsed(options)
-  const { loaders = defaultLoaders, stores = defaultStores, log = { level: 'info' } } = options
+  const { loaders = defaultLoaders, stores = defaultStores } = options
   // Earlier releases required `loaders` and had no page. A program of that time may have its own route at `/`.
   const { routes = options.loaders === undefined ? defaultRoutes : {} } = options
   const transports = renamedOptionsOf(options).transports ?? defaultTransports()
-  const logger = isLog(log) ? log : createConsoleLog(log.level)
-  return createMinimalApp({ ...options, loaders, stores, routes, transports, log: logger })
+  return createMinimalApp({ ...options, loaders, stores, routes, transports })
 }
 
 /**
  * Builds a discovery function without defaults, so that a bundle has only the sources, stores and routes that you pass.
  *
  * @example
- * const app = createMinimalApp({ topologies, auth, loaders: { static: async () => mine }, log: console })
+ * const app = createMinimalApp({ ...config, loaders: { static: async () => mine } })
  */
-export function createMinimalApp(options: AppOptions): DiscoveryApp {
+export function createMinimalApp(options: ConfigWithLoaders): DiscoveryApp {
   return build(buildApp, options)
 }
 
@@ -60,24 +62,27 @@ export function createMinimalApp(options: AppOptions): DiscoveryApp {
  * registry.
  *
  * @example
- * const app = createReadOnlyApp({ topologies, auth, loaders: portableSources, log: createConsoleLog('info') })
+ * const app = createReadOnlyApp({ ...config, loaders: portableSources })
  */
-export function createReadOnlyApp(options: Omit<AppOptions, keyof RegistryAppOptions>): DiscoveryApp {
+export function createReadOnlyApp(options: Omit<ConfigWithLoaders, keyof RegistryAppOptions>): DiscoveryApp {
   return build(buildReadOnlyApp, options)
 }
 
-function build(buildRoutes: typeof buildApp, options: AppOptions): DiscoveryApp {
+function build(buildRoutes: typeof buildApp, given: ConfigWithLoaders): DiscoveryApp {
+  requireParsed(given)
+  const { log = { level: 'info' } } = given
+  const options = { ...given, log: isLog(log) ? log : createConsoleLog(log.level) }
   // `pageRoutes` is recognized by a file of the page. Importing it would add the page to every bundle.
   const hasPage = options.routes?.['/status.css'] !== undefined
   return withMountableRoutes(buildRoutes(toHostOptions(options)), { hasPage, hasCors: options.cors !== undefined })
 }
 
 /** JavaScript has no types to catch this mistake. */
-function requireParsed({ topologies }: ConfigWithOptions): void {
+function requireParsed({ topologies }: ConfigWithLoaders): void {
   const sources = Object.values(topologies).flatMap((topology) => topology.sources)
   if (sources.every((source) => source.kind !== undefined)) return
-  const advice = 'Call createApp(parseConfig(config)), with parseConfig from rollcall/core.'
-  throw new RollcallError('config', `createApp got a config that is not parsed. ${advice}`)
+  const advice = 'Pass it through parseConfig from rollcall/core first.'
+  throw new RollcallError('config', `The config of the discovery function is not parsed. ${advice}`)
 }
 
 /** A logger such as pino has a `level` too. */

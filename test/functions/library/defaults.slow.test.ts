@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { parseConfig } from '../../../core/index.ts'
-import { createApp, createMinimalApp, portableSources, stores } from '../../../functions/index.ts'
+import { createApp, createMinimalApp, createReadOnlyApp, portableSources, stores } from '../../../functions/index.ts'
 import { defaultLoaders, defaultStores } from '../../../functions/library/defaults.ts'
 import { createMemoryLog } from '../../support/scripted.ts'
 import { certificateFiles, serveTls, withoutTls } from '../../support/tls-servers.ts'
@@ -68,6 +68,13 @@ describe('createApp with options', () => {
     assert.equal(await (await app.request('/')).text(), 'mine')
   })
 })
+
+for (const create of [createMinimalApp, createReadOnlyApp]) {
+  it(`${create.name} takes a parsed config with loaders`, async () => {
+    const config = parseConfig({ topologies: { web: { sources: ['none'] } }, log: { level: 'silent' } })
+    assert.equal((await create({ ...config, loaders: {} }).request('/healthz')).status, 200)
+  })
+}
 
 it('createMinimalApp has no store unless it is given one', () => {
   const options = { ...configAt('silent'), loaders: portableSources, log: createMemoryLog() }

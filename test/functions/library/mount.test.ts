@@ -92,6 +92,16 @@ for (const hono of ['hono', 'hono-oldest', 'hono-newest']) {
       assert.deepEqual(await allowed('https://other.test'), [false, null])
     })
 
+    it('holds a long poll until a node registers', async (t) => {
+      const ending = new AbortController()
+      t.after(() => ending.abort())
+      const app = new Hono().route('/d', discovery({}, { longPoll: ending.signal }))
+      const headers = { 'If-None-Match': (await app.request(`/d${WEB}/members`)).headers.get('etag') }
+      const poll = app.request(`/d${WEB}/members?wait=30s`, { headers })
+      await app.request(`/d${WEB}/members/app@10.0.0.1`, PUT)
+      assert.equal((await (await poll).json()).members[0].node, 'app@10.0.0.1')
+    })
+
     it('takes a body that a middleware of the program has read', async () => {
       const app = new Hono().use(async (c, next) => {
         await c.req.arrayBuffer()
