@@ -4,38 +4,29 @@
 //   sources (run/watch.ts) -> run/runner.ts -> step() (state/step.ts) -> effects -> the driver
 //
 // state/ makes every decision of the loop, and state/snapshot.ts concludes everything that the agent reports.
-import type { SocketSeam } from '../beam/open-socket.ts'
-import { type Config, controllerOf, nameRuleOf, type SourceConfig } from '../core/config/config.ts'
+import { type Config, controllerOf } from '../core/config/config.ts'
 import { describeError, RollcallError } from '../core/common/error.ts'
 import { joinMessages } from '../core/common/excerpt.ts'
-import { plan } from '../core/plan/plan.ts'
-import { type Clock, systemClock } from '../runtime/clock.ts'
-import type { Log } from '../runtime/log.ts'
-import { requireModernRuntime } from '../runtime/require-runtime.ts'
-import type { Source } from '../sources/source.ts'
 import { withCookieOrigin } from './config/cookie-origin.ts'
 import { CONTROLLER_STAYS } from './config/node-name.ts'
 import { securityWarningsOf } from './config/security-warnings.ts'
-import { roleFor } from './distributions/adapter.ts'
-import type { BootRules, Distribution } from './distributions/distribution.ts'
-import type { Driver, NodeDriver } from './distributions/driver.ts'
-import { fullMeshes } from './run/open-driver.ts'
-import { createEvents, type Events, type Listener, type RecentEvent } from './run/events.ts'
-import { createLog } from './run/log.ts'
-import { createSurvey, type Survey } from './run/survey.ts'
-import { watchConnections, watchSource } from './run/watch.ts'
-import { DISCOVER_TIMEOUT_MS, discover, type Discovery } from './run/discover.ts'
-import { type AgentResources, closeResources, openResources } from './run/resources.ts'
-import { createRunner, type Runner } from './run/runner.ts'
+import type { BootRules } from './distributions/distribution.ts'
+import type { NodeDriver } from './distributions/driver.ts'
+import { assembleLoop } from './loop.ts'
+import type { Listener, RecentEvent } from './run/events.ts'
+import { watchSource } from './run/watch.ts'
+import type { Discovery } from './run/discover.ts'
+import type { AgentResources } from './run/resources.ts'
+import type { Runner } from './run/runner.ts'
+import type { AgentSeams, HostSeams } from './seams.ts'
 import { openControlSocket, openHealthServer } from './server/open.ts'
 import type { AgentPlan } from './state/agent-plan.ts'
 import { canDecide, mayDial, refusalOf } from './state/boot-rules.ts'
 import type { AgentEventType } from './state/event-types.ts'
 import { hasLeaveEnded } from './state/leave.ts'
-import type { Role } from './state/role.ts'
 import { hasRun } from './state/round.ts'
 import { describeCause } from './state/ready.ts'
-import { type ExportOptions, publicViewOf } from './status/public-view.ts'
+import { publicViewOf } from './status/public-view.ts'
 import type { StatusView } from './status/view.ts'
 
 /** Keeps one node in its cluster. A controller connects all listed nodes to each other instead. */
@@ -69,30 +60,6 @@ export interface Agent {
   leave(): Promise<void>
   /** Stops the agent. The node stays in the cluster, unless `leaveOnExit` is set or the agent is the node itself. */
   stop(): Promise<void>
-}
-
-/** What a program or a test can replace in an agent. */
-export interface AgentSeams {
-  /** Receives the log lines. @default a log on stderr, at the level of the config */
-  log?: Log
-  /** Lists, opens and closes the node's connections. @default the distribution in the config */
-  distribution?: Distribution
-  /** Loads the code of a configured source. @default the built-in source of that kind */
-  loadSource?: (source: SourceConfig) => Promise<Source<unknown>>
-  /** @default the system's clock */
-  clock?: Clock
-  /** Decides what to connect and disconnect. @default `plan` of `rollcall/core` */
-  plan?: typeof plan
-  /** Sends the metrics somewhere until the signal aborts. @default nothing */
-  exportMetrics?: (options: ExportOptions) => Promise<void>
-}
-
-/** What a host inside this package can replace too. It is not part of the public API. */
-export interface HostSeams extends AgentSeams, SocketSeam {
-  /** @default that of the distribution */
-  driver?: Driver
-  /** As `exportMetrics`, with the whole view. @default nothing */
-  exportView?: (view: StatusView, options: Omit<ExportOptions, 'view'>) => Promise<void>
 }
 
 /**
@@ -185,94 +152,6 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
     stop,
   }
   return { agent, view }
-}
-
-/** The part of an agent that a single round needs. It is apart from the daemon, so that the bundle of a scheduled host has no servers. */
-export interface AgentLoop {
-  readonly view: StatusView
-  readonly running: { readonly runner: Runner; readonly clock: Clock; readonly signal: AbortSignal }
-  readonly role: Role
-  readonly log: Log
-  readonly events: Events
-  /** The background work, which `stop` waits for. */
-  readonly tasks: Promise<void>[]
-  /** Opens the resources and starts the rounds, at the first call only. */
-  readonly open: () => Promise<AgentResources>
-  readonly discover: Agent['discover']
-  /** Stops everything, at the first call only. A daemon passes `prepare`, which runs while the rounds still do. */
-  readonly stop: (prepare?: (opened: AgentResources) => Promise<void>) => Promise<void>
-}
-
-/** Creates the loop of an agent. It does nothing before `open` or `discover`. */
-export function assembleLoop(config: Config, seams: HostSeams): AgentLoop {
-  requireModernRuntime('rollcall/agent')
-  const { clock = systemClock } = seams
-  const role = roleFor(config, seams)
-  const names = seams.distribution?.names ?? nameRuleOf(config)
-  const shutdown = new AbortController()
-  const { signal } = shutdown
-  const log = seams.log ?? createLog(config.log.level)
-  const events = createEvents(() => log, clock.now)
-  const runner = createRunner(config, { role, plan: seams.plan ?? plan, names, clock, signal, events })
-  const { state, snapshot } = runner
-  const running = { runner, clock, signal }
-  const tasks: Promise<void>[] = []
-  let opening: Promise<AgentResources> | undefined
-  let resources: AgentResources | undefined
-  let survey: Survey | undefined
-  let stopped: Promise<void> | undefined
-
-  // The control socket opens before the node is reached, so the view must also work without the resources.
-  const view: StatusView = {
-    snapshot,
-    events,
-    dialFailures: () => state.dials.failureCounts,
-    bootCalls: () => (controllerOf(config)?.boot === undefined ? undefined : state.boot.stats),
-    hasListed: () => resources?.sources.some((source) => source.hasListed()) ?? false,
-    confirm: async (node) => await resources?.driver.confirm(node),
-    get survey() {
-      if (survey !== undefined) return survey
-      throw new RollcallError('no_plan_yet', 'The agent has just started and has no plan yet.')
-    },
-  }
-
-  async function open(): Promise<AgentResources> {
-    if (stopped !== undefined) throw new RollcallError('stopped', 'This agent has been stopped. Create a new one.')
-    opening ??= openAndRunLoop()
-    return await opening
-  }
-
-  async function openAndRunLoop(): Promise<AgentResources> {
-    resources = await openResources(config, seams, { role, state, snapshot, clock, signal, events })
-    survey = createSurvey({ ...resources, topologies: fullMeshes(config.topologies), clock, signal, snapshot })
-    runner.start(resources)
-    tasks.push(watchConnections(resources, running))
-    return resources
-  }
-
-  async function discoverNow({ timeoutMs = DISCOVER_TIMEOUT_MS } = {}): Promise<Discovery> {
-    if (state.isPaused) throw new RollcallError('paused', 'The agent is paused. Run rollcall resume first.')
-    const { sources } = await open()
-    return await discover(sources, { ...running, timeoutMs })
-  }
-
-  async function endSingleRun({ writer }: AgentResources): Promise<void> {
-    if (writer === undefined) runner.post({ type: 'flush_warnings' })
-  }
-
-  async function shutDown(prepare = endSingleRun): Promise<void> {
-    // If opening failed, the caller of `start`, `discover` or `leave` has already received the error.
-    const opened = await opening?.catch(() => undefined)
-    if (opened !== undefined) await prepare(opened)
-    shutdown.abort()
-    await Promise.all(tasks)
-    if (opened !== undefined) await closeResources(opened, { clock, log })
-    events.close()
-  }
-
-  const stop: typeof shutDown = (prepare) => (stopped ??= shutDown(prepare))
-
-  return { view, running, role, log, events, tasks, open, discover: discoverNow, stop }
 }
 
 /** Connects a controller's boot calls to the rules in state/boot-rules.ts. Undefined if the config has no `boot`. */

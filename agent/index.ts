@@ -9,7 +9,7 @@ export { distributionOf } from './distributions/member.ts'
 export type { RecentEvent, Listener } from './run/events.ts'
 export type { AgentEvent, AgentEventType } from './state/event-types.ts'
 export type { CustomSource, PluginContext, PluginResult, SourcePlugin } from './plugins/plugin.ts'
-export type { AgentSeams } from './agent.ts'
+export type { AgentSeams } from './seams.ts'
 
 // Deprecated re-exports. They add nothing to a bundle, because an agent needs the protocol anyway.
 export {

@@ -1,0 +1,107 @@
+// Opens the resources of an agent, runs its rounds, and closes them again. agent.ts adds what only a daemon has.
+import { type Config, controllerOf, nameRuleOf } from '../core/config/config.ts'
+import { RollcallError } from '../core/common/error.ts'
+import { plan } from '../core/plan/plan.ts'
+import { type Clock, systemClock } from '../runtime/clock.ts'
+import type { Log } from '../runtime/log.ts'
+import { requireModernRuntime } from '../runtime/require-runtime.ts'
+import { roleFor } from './distributions/adapter.ts'
+import { DISCOVER_TIMEOUT_MS, discover, type Discovery } from './run/discover.ts'
+import { createEvents, type Events } from './run/events.ts'
+import { createLog } from './run/log.ts'
+import { fullMeshes } from './run/open-driver.ts'
+import { type AgentResources, closeResources, openResources } from './run/resources.ts'
+import { createRunner, type Runner } from './run/runner.ts'
+import { createSurvey, type Survey } from './run/survey.ts'
+import { watchConnections } from './run/watch.ts'
+import type { HostSeams } from './seams.ts'
+import type { Role } from './state/role.ts'
+import type { StatusView } from './status/view.ts'
+
+/** The part of an agent that a single round needs. It is apart from the daemon, so that the bundle of a scheduled host has no servers. */
+export interface AgentLoop {
+  readonly view: StatusView
+  readonly running: { readonly runner: Runner; readonly clock: Clock; readonly signal: AbortSignal }
+  readonly role: Role
+  readonly log: Log
+  readonly events: Events
+  /** The background work, which `stop` waits for. */
+  readonly tasks: Promise<void>[]
+  /** Opens the resources and starts the rounds, at the first call only. */
+  readonly open: () => Promise<AgentResources>
+  readonly discover: (options?: { timeoutMs?: number }) => Promise<Discovery>
+  /** Stops everything, at the first call only. A daemon passes `prepare`, which runs while the rounds still do. */
+  readonly stop: (prepare?: (opened: AgentResources) => Promise<void>) => Promise<void>
+}
+
+/** Creates the loop of an agent. It does nothing before `open` or `discover`. */
+export function assembleLoop(config: Config, seams: HostSeams): AgentLoop {
+  requireModernRuntime('rollcall/agent')
+  const { clock = systemClock } = seams
+  const role = roleFor(config, seams)
+  const names = seams.distribution?.names ?? nameRuleOf(config)
+  const shutdown = new AbortController()
+  const { signal } = shutdown
+  const log = seams.log ?? createLog(config.log.level)
+  const events = createEvents(() => log, clock.now)
+  const runner = createRunner(config, { role, plan: seams.plan ?? plan, names, clock, signal, events })
+  const { state, snapshot } = runner
+  const running = { runner, clock, signal }
+  const tasks: Promise<void>[] = []
+  let opening: Promise<AgentResources> | undefined
+  let resources: AgentResources | undefined
+  let survey: Survey | undefined
+  let stopped: Promise<void> | undefined
+
+  // The control socket opens before the node is reached, so the view must also work without the resources.
+  const view: StatusView = {
+    snapshot,
+    events,
+    dialFailures: () => state.dials.failureCounts,
+    bootCalls: () => (controllerOf(config)?.boot === undefined ? undefined : state.boot.stats),
+    hasListed: () => resources?.sources.some((source) => source.hasListed()) ?? false,
+    confirm: async (node) => await resources?.driver.confirm(node),
+    get survey() {
+      if (survey !== undefined) return survey
+      throw new RollcallError('no_plan_yet', 'The agent has just started and has no plan yet.')
+    },
+  }
+
+  async function open(): Promise<AgentResources> {
+    if (stopped !== undefined) throw new RollcallError('stopped', 'This agent has been stopped. Create a new one.')
+    opening ??= openAndRunLoop()
+    return await opening
+  }
+
+  async function openAndRunLoop(): Promise<AgentResources> {
+    resources = await openResources(config, seams, { role, state, snapshot, clock, signal, events })
+    survey = createSurvey({ ...resources, topologies: fullMeshes(config.topologies), clock, signal, snapshot })
+    runner.start(resources)
+    tasks.push(watchConnections(resources, running))
+    return resources
+  }
+
+  async function discoverNow({ timeoutMs = DISCOVER_TIMEOUT_MS } = {}): Promise<Discovery> {
+    if (state.isPaused) throw new RollcallError('paused', 'The agent is paused. Run rollcall resume first.')
+    const { sources } = await open()
+    return await discover(sources, { ...running, timeoutMs })
+  }
+
+  async function endSingleRun({ writer }: AgentResources): Promise<void> {
+    if (writer === undefined) runner.post({ type: 'flush_warnings' })
+  }
+
+  async function shutDown(prepare = endSingleRun): Promise<void> {
+    // If opening failed, the caller of `start`, `discover` or `leave` has already received the error.
+    const opened = await opening?.catch(() => undefined)
+    if (opened !== undefined) await prepare(opened)
+    shutdown.abort()
+    await Promise.all(tasks)
+    if (opened !== undefined) await closeResources(opened, { clock, log })
+    events.close()
+  }
+
+  const stop: typeof shutDown = (prepare) => (stopped ??= shutDown(prepare))
+
+  return { view, running, role, log, events, tasks, open, discover: discoverNow, stop }
+}
