@@ -4,7 +4,7 @@ import { Argument, Command, CommanderError, Option } from 'commander'
 import { readList } from '../core/model/parse-name.ts'
 import { printError, writeStdout } from './shared/print.ts'
 import { runAsProcess, endAtSignal } from './shared/own-process.ts'
-import { findConfig } from '../agent/config/find.ts'
+import { findConfig, findLocalConfig } from '../agent/config/find.ts'
 import { LEVEL_NAMES } from '../agent/run/log.ts'
 import { VERSION } from '../runtime/version.ts'
 
@@ -91,7 +91,11 @@ function createProgram(exit: (code: number) => void): Command {
   const program = new Command('rollcall')
     .description('Node discovery for Erlang and Elixir clusters: finds the nodes and keeps them connected.')
     .version(VERSION, '--version', 'print the version')
-    .option('--config <file>', 'the config file, YAML or JSON', 'rollcall.yaml')
+    .option(
+      '--config <file>',
+      'the config file, YAML or JSON; the default is also looked for in /etc/rollcall',
+      'rollcall.yaml',
+    )
     .addOption(
       new Option('--log-level <level>', 'the minimum log level (default: log.level in the config)').choices(
         LEVEL_NAMES,
@@ -108,7 +112,8 @@ function createProgram(exit: (code: number) => void): Command {
     const added = program.command(name).description(description)
     return added.action(async () => {
       const run = (await LOADERS[name]()) as Run
-      if (program.getOptionValueSource('config') === 'default') program.setOptionValue('config', findConfig())
+      const find = name === 'init' ? findLocalConfig : findConfig
+      if (program.getOptionValueSource('config') === 'default') program.setOptionValue('config', find())
       exit(await run(added.optsWithGlobals(), added.args[0], program))
     })
   }

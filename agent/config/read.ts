@@ -19,7 +19,17 @@ const NOT_NEEDED = 'not needed'
  * await createAgent(config).start()
  */
 export async function readConfig(file: string, env: Record<string, string | undefined>): Promise<Config> {
-  const raw = await readRawConfig(file)
+  return parseWholeConfig(await readRawConfig(file), { file, env })
+}
+
+/** The file that a config was read from, and the values for `${NAME}`. */
+export interface FileOrigin {
+  readonly file: string
+  readonly env: NodeJS.ProcessEnv
+}
+
+/** Validates the result of {@link readRawConfig}, and reads the cookie. */
+export function parseWholeConfig(raw: unknown, { file, env }: FileOrigin): Config {
   const config = parseConfig(raw, { file, env: withCookie(env) })
   if (config.distribution === undefined || !('beam' in config.distribution)) return config
   const { beam } = config.distribution
@@ -29,7 +39,7 @@ export async function readConfig(file: string, env: Record<string, string | unde
 }
 
 /** Where the cookie comes from, if it is written as a variable. */
-function originOf(written: unknown, { file, env }: { file: string; env: NodeJS.ProcessEnv }): string | undefined {
+function originOf(written: unknown, { file, env }: FileOrigin): string | undefined {
   const variable = variableOf(written)
   if (variable === undefined) return undefined
   if (env[variable]) return `the environment variable ${variable}`
@@ -38,19 +48,18 @@ function originOf(written: unknown, { file, env }: { file: string; env: NodeJS.P
 }
 
 /**
- * Like {@link readConfig}, for a command that only talks to the running agent. It reads only what tells where that agent listens, so the operator's
- * shell needs none of the service's secrets. The result has no sources, and no real cookie.
+ * Like {@link parseWholeConfig}, for a command that only talks to the running agent. It reads only what tells where
+ * that agent listens, so the operator's shell needs neither the service's secrets nor its node name. The result has no
+ * sources, and no real cookie.
  */
-export async function readConfigForControl(file: string, env: NodeJS.ProcessEnv): Promise<Config> {
-  const written = await readRawConfig(file)
+export function parseConfigForControl(written: unknown, { file, env }: FileOrigin): Config {
   const { node, distribution, agent } = fieldsOf(written)
   const { token, ...options } = fieldsOf(agent)
   // The token is needed only for `agent.listen`, where the agent says so if it is missing.
-  const [, variable] = /^\$\{(\w+)\}$/.exec(String(token)) ?? []
-  const hasToken = variable === undefined || Boolean(env[variable])
+  const hasToken = hasAllVariables(token, env)
   const { beam } = fieldsOf(distribution)
   const raw = {
-    node,
+    node: hasAllVariables(node, env) ? node : undefined,
     // The default name of the agent depends on its mode.
     ...(beam !== undefined && { distribution: { beam: { mode: fieldsOf(beam)['mode'], cookie: NOT_NEEDED } } }),
     topologies: { any: { sources: [] } },
@@ -63,9 +72,14 @@ export async function readConfigForControl(file: string, env: NodeJS.ProcessEnv)
   }
 }
 
-/** Like {@link readConfig}, for a command that only queries the sources. It does not need the cookie, so the cookie may be missing. */
-export async function readConfigForSources(file: string, env: NodeJS.ProcessEnv): Promise<Config> {
-  const written = await readRawConfig(file)
+/** Whether the environment has each variable that a value uses without a default. */
+function hasAllVariables(written: unknown, env: NodeJS.ProcessEnv): boolean {
+  const references = typeof written === 'string' ? [...written.matchAll(/\$\{(\w+)\}/g)] : []
+  return references.every(([, variable = '']) => Boolean(env[variable]))
+}
+
+/** Like {@link parseWholeConfig}, for a command that only queries the sources. The cookie may be missing. */
+export function parseConfigForSources(written: unknown, { file, env }: FileOrigin): Config {
   const { distribution } = fieldsOf(written)
   const { beam } = fieldsOf(distribution)
   const isBeam = typeof beam === 'object' && !Array.isArray(beam) && beam !== null

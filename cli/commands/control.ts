@@ -3,7 +3,8 @@ import { RollcallError } from '../../core/common/error.ts'
 import { type ControlCommand, sendCommand } from '../../agent/server/control-client.ts'
 import type { Discovery } from '../../agent/run/discover.ts'
 import { findControl } from '../shared/find-control.ts'
-import { type CommonOptions, loadControlConfig } from '../shared/load-config.ts'
+import type { CommonOptions } from '../shared/load-config.ts'
+import { locateAgent } from '../shared/locate-agent.ts'
 import { printJson, printLines } from '../shared/print.ts'
 
 /** Makes the running agent query its sources now, and dial the peers that are due. Prints the connections and the failures. Returns 1 if anything failed. */
@@ -37,7 +38,7 @@ export async function resume(options: CommonOptions): Promise<number> {
 }
 
 async function sendToAgent(options: CommonOptions, name: ControlCommand): Promise<unknown> {
-  const config = await loadControlConfig(options)
+  const { config } = await locateAgent(options)
   const control = findControl(config, options.config)
   const response = control && (await sendCommand(control, name))
   if (response !== undefined) return response

@@ -4,7 +4,8 @@ import { RollcallError } from '../../core/common/error.ts'
 import { createAgent } from '../../agent/agent.ts'
 import { isAgentListening, sendCommand } from '../../agent/server/control-client.ts'
 import { findControl } from '../shared/find-control.ts'
-import { type CommonOptions, loadAgentConfig, loadControlConfig, refuseMember } from '../shared/load-config.ts'
+import { type CommonOptions, loadAgentConfig, refuseMember } from '../shared/load-config.ts'
+import { locateAgent } from '../shared/locate-agent.ts'
 import { localAddress } from '../shared/running-agent.ts'
 
 /**
@@ -12,7 +13,7 @@ import { localAddress } from '../shared/running-agent.ts'
  * Throws `agent_without_control` if an agent is running without a control socket.
  */
 export async function leave(options: CommonOptions): Promise<number> {
-  const located = await loadControlConfig(options)
+  const { config: located } = await locateAgent(options)
   if (isController(located)) {
     const sentence =
       'a controller is not a node, so it cannot run rollcall leave. To remove a node, stop it or remove it from its source.'

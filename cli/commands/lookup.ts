@@ -5,7 +5,7 @@ import { listNames } from '../../core/common/excerpt.ts'
 import type { Member, Observation } from '../../core/model/member.ts'
 import { isErlangName } from '../../core/model/node-name.ts'
 import { type Notice, noticesOf, remarksOf } from '../../core/model/notice.ts'
-import { readConfigForSources } from '../../agent/config/read.ts'
+import { parseConfigForSources } from '../../agent/config/read.ts'
 import { querySources } from '../shared/query-sources.ts'
 import { type CommonOptions, chooseTopology, loadConfig } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
@@ -17,7 +17,7 @@ import { printJson, printLines } from '../shared/print.ts'
 export async function look(options: CommonOptions & { for: string }, topology?: string): Promise<number> {
   const listenMs = parseDuration(options.for)
   if (listenMs === undefined) throw new RollcallError('usage', `--for: ${durationProblem(options.for)}`)
-  const { config, log } = await loadConfig(options, readConfigForSources)
+  const { config, log } = await loadConfig(options, parseConfigForSources)
   const [name, topologyConfig] = chooseTopology(config, topology)
   const observations = await querySources(topologyConfig, {
     topology: name,

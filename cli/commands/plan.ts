@@ -29,7 +29,7 @@ interface PlanOptions extends CommonOptions {
  */
 export async function plan(options: PlanOptions, topology?: string): Promise<number> {
   const assumed = parseConnected(options.connected)
-  const { config, log } = await loadNodeConfig(options)
+  const { config, log, digest } = await loadNodeConfig(options)
   const selected = topology === undefined ? Object.entries(config.topologies) : [chooseTopology(config, topology)]
   // A plan for one topology would remove the state of the others from the file.
   if (options.state !== undefined && selected.length < Object.keys(config.topologies).length) {
@@ -38,7 +38,7 @@ export async function plan(options: PlanOptions, topology?: string): Promise<num
   }
   const ownState = options.state === undefined ? undefined : await readState(options.state, log)
   const topologies = await queryTopologies(selected, { config, log })
-  const agent = assumed === undefined ? await queryAgent({ config, file: options.config }) : undefined
+  const agent = assumed === undefined ? await queryAgent({ config, file: options.config, digest }) : undefined
   // With --connected or --state, the user says where the plan starts.
   const usesHistory = assumed === undefined && options.state === undefined
   const agentState = usesHistory && agent === undefined ? await readAgentState(config, log) : undefined

@@ -18,7 +18,8 @@ import type { GroupReport } from '../../agent/state/agent-plan.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import { isFullyConnected, type MeshReport } from '../../agent/run/survey.ts'
 import { type Role, roleOf } from '../../agent/state/role.ts'
-import { type CommonOptions, loadControlConfig } from '../shared/load-config.ts'
+import type { CommonOptions } from '../shared/load-config.ts'
+import { locateAgent } from '../shared/locate-agent.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { printJson, printLines, writeStdout } from '../shared/print.ts'
 import { readReport, readStatus, requestReport } from '../shared/running-agent.ts'
@@ -40,8 +41,7 @@ const OUT_OF_DATE = 'The rest is the last known state, and may be out of date.'
  */
 export async function status(options: CommonOptions & { mesh?: boolean; url?: string }): Promise<number> {
   if (options.url !== undefined) return await functionStatus(options.url, options)
-  const config = await loadControlConfig(options)
-  const location = { config, file: options.config }
+  const location = await locateAgent(options)
   if (options.mesh) {
     const report = await readReport<MeshReport>('/v1/mesh?fresh', location)
     if (options.json) printJson(report)
@@ -191,8 +191,7 @@ function describeDialError({ lastError, until, silentSince }: PeerReport, now: n
 
 /** Prints each event of the running agent from now on, one per line, until Ctrl-C or until the agent stops. */
 export async function events(options: CommonOptions): Promise<number> {
-  const config = await loadControlConfig(options)
-  const response = await requestReport('/v1/events', { config, file: options.config })
+  const response = await requestReport('/v1/events', await locateAgent(options))
   for await (const line of linesOf(response)) {
     if (options.json) writeStdout(`${printableJson(line)}\n`)
     else printLines([describeLine(JSON.parse(line) as RecentEvent)])

@@ -64,11 +64,11 @@ export async function* runChecks(
     yield { group: 'config', results: [failed(error)] }
     return
   }
-  const { config, log } = opened
+  const { config, log, digest } = opened
   yield { group: 'config', results: describeConfig(config, options.config) }
 
   onProgress('querying the agent')
-  const location = { config, file: options.config }
+  const location = { config, file: options.config, digest }
   let cause: unknown
   const running = await readStatus(location).catch((error: unknown) => {
     cause = error

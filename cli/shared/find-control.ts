@@ -1,4 +1,4 @@
-import { lstatSync, mkdirSync } from 'node:fs'
+import { existsSync, lstatSync, mkdirSync, readdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { Config } from '../../core/config/config.ts'
@@ -17,12 +17,23 @@ export function findControl(
 ): string | undefined {
   const configured = controlPathOf(agent)
   if (configured !== undefined) return configured
-  const directory = join(tmpdir(), `rollcall-${process.getuid?.() ?? 'user'}`)
+  const directory = defaultDirectory()
   // Several agents may share a config file and get their names from the environment.
   const path = join(directory, `${hash64(`${resolve(file)} ${node}`)}.sock`)
   return Buffer.byteLength(path) <= MAX_CONTROL_BYTES && isPrivateDirectory(directory, createsDirectory)
     ? path
     : undefined
+}
+
+/** The sockets of this user's agents that have neither `agent.control` nor `agent.state`. */
+export function listDefaultSockets(): string[] {
+  const directory = defaultDirectory()
+  if (!existsSync(directory) || !isPrivateDirectory(directory, false)) return []
+  return readdirSync(directory).map((name) => join(directory, name))
+}
+
+function defaultDirectory(): string {
+  return join(tmpdir(), `rollcall-${process.getuid?.() ?? 'user'}`)
 }
 
 function isPrivateDirectory(directory: string, createsDirectory: boolean): boolean {

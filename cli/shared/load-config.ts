@@ -1,13 +1,13 @@
-// Loads the config for a command. Each loader requires only what its commands need: the way to the running agent, the node's name, or a distribution.
+// Loads the config for a command. Each loader requires only what its commands need: the node's name, or a distribution.
 import type { Config, TopologyConfig } from '../../core/config/config.ts'
 import { configError } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
+import { hash64 } from '../../core/common/hash.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
-import { readConfig, readConfigForControl, readRawConfig } from '../../agent/config/read.ts'
+import { parseWholeConfig, readRawConfig } from '../../agent/config/read.ts'
 import { createLog } from '../../agent/run/log.ts'
 import { requireSelf } from '../../agent/config/node-name.ts'
-import { ASK_THE_FUNCTION, isFunctionConfig } from './function-config.ts'
 
 /** The options of every command that reads the config. */
 export interface CommonOptions {
@@ -26,10 +26,25 @@ export interface CommonOptions {
   json?: boolean
 }
 
-/** Reads the config, and creates a log on stderr at its level. `read` is for a command that needs only part of the config. */
-export async function loadConfig(options: CommonOptions, read = readConfig): Promise<{ config: Config; log: Log }> {
-  const config = await read(options.config, process.env)
-  return { config, log: createLog(logLevelOf(options, config)) }
+/** A config file as a command has read it. */
+export interface LoadedConfig<Parsed extends Config = Config> {
+  readonly config: Parsed
+  /** On stderr, at the config's level. */
+  readonly log: Log
+  /** See {@link digestOf}. */
+  readonly digest: string
+}
+
+/** Reads the config. `parse` is for a command that needs only part of it. */
+export async function loadConfig(options: CommonOptions, parse = parseWholeConfig): Promise<LoadedConfig> {
+  const raw = await readRawConfig(options.config)
+  const config = parse(raw, { file: options.config, env: process.env })
+  return { config, log: createLog(logLevelOf(options, config)), digest: digestOf(raw) }
+}
+
+/** Identifies the values in a config file. Comments, layout and the values of variables do not change it. */
+export function digestOf(raw: unknown): string {
+  return hash64(JSON.stringify([raw]))
 }
 
 /** The minimum log level. The flags override the config. */
@@ -38,22 +53,10 @@ export function logLevelOf({ debug, logLevel }: CommonOptions, config: Config): 
 }
 
 /** Like {@link loadConfig}, for a command that needs the name of this node: `config.node` is set. */
-export async function loadNodeConfig(
-  options: CommonOptions,
-  read = readConfig,
-): Promise<{ config: Config & { node: NodeName }; log: Log }> {
-  const { config, log } = await loadConfig(options, read)
+export async function loadNodeConfig(options: CommonOptions): Promise<LoadedConfig<Config & { node: NodeName }>> {
+  const { config, ...rest } = await loadConfig(options)
   const node = requireSelf(config, { file: options.config, env: process.env })
-  return { config: { ...config, node, isDefaultName: config.node === undefined }, log }
-}
-
-/** Reads only what is needed to find the running agent. It needs no secret. */
-export async function loadControlConfig(options: CommonOptions): Promise<Config> {
-  if (isFunctionConfig(await readRawConfig(options.config), process.env)) {
-    const fact = `${options.config} has no distribution, so it configures a discovery function, which has no agent.`
-    throw new RollcallError('config', `${fact} ${ASK_THE_FUNCTION}`)
-  }
-  return (await loadNodeConfig(options, readConfigForControl)).config
+  return { ...rest, config: { ...config, node, isDefaultName: config.node === undefined } }
 }
 
 /** Like {@link loadNodeConfig}, for a command that dials. Throws `config` if the config has no distribution. */

@@ -19,6 +19,8 @@ const HEAD_TIMEOUT_MS = 12_000
 export interface AgentLocation {
   readonly config: Config
   readonly file: string
+  /** The digest of the file, which the agent compares with that of the config that it runs. */
+  readonly digest: string
 }
 
 /**
