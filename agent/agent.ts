@@ -12,12 +12,12 @@ import { CONTROLLER_STAYS } from './config/node-name.ts'
 import { securityWarningsOf } from './config/security-warnings.ts'
 import type { BootRules } from './distributions/distribution.ts'
 import type { NodeDriver } from './distributions/driver.ts'
-import { assembleLoop } from './loop.ts'
+import { type AgentLoop, assembleLoop } from './loop.ts'
+import { reloadConfig } from './reload.ts'
 import type { Listener, RecentEvent } from './run/events.ts'
-import { watchSource } from './run/watch.ts'
+import { type SourceWatches, watchSources } from './run/watch.ts'
 import type { Discovery } from './run/discover.ts'
 import type { AgentResources } from './run/resources.ts'
-import type { Runner } from './run/runner.ts'
 import type { AgentSeams, HostSeams } from './seams.ts'
 import { openControlSocket, openHealthServer } from './server/open.ts'
 import type { AgentPlan } from './state/agent-plan.ts'
@@ -77,44 +77,68 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
   return assembleAgent(config, seams).agent
 }
 
+/** An agent, and what only the hosts inside this package get. */
+export interface AssembledAgent {
+  readonly agent: Agent
+  readonly view: StatusView
+  /** Reloads the config file of a started agent. Resolves with its path. */
+  readonly reload: () => Promise<{ file: string }>
+}
+
 /** As {@link createAgent}, for the hosts inside this package. They have more seams, and read the agent through its view. */
-export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent; view: StatusView } {
+export function assembleAgent(config: Config, seams: HostSeams): AssembledAgent {
   const loop = assembleLoop(config, seams)
   const { view, running, role, log, events, tasks, open } = loop
   const { runner, signal } = running
   const { state, post, snapshot } = runner
   const pause = () => post({ type: 'pause' })
   const resume = () => post({ type: 'resume' })
-  const stop = () => loop.stop(isDaemon ? leaveOnExit : undefined)
+  const stop = () => loop.stop(watches && leaveOnExit)
   let started: Promise<void> | undefined
-  let isDaemon = false
+  /** Set once the agent has started as a daemon. */
+  let watches: SourceWatches | undefined
+  let lastReload: Promise<unknown> = Promise.resolve()
   let leaveCount = 0
 
   async function startDaemon(): Promise<void> {
     try {
       // The control socket comes first: a second agent must stop before it touches the node.
       const serving = { view, signal, log, emit: events.emit }
-      const controls = { leave, discover: loop.discover, pause, resume }
+      const controls = { leave, discover: loop.discover, pause, resume, reload }
       const control = await openControlSocket(config, { ...serving, controls })
       if (control !== undefined) tasks.push(control.closed)
       const { driver, sources } = await open()
-      const bootRules = bootRulesOf(config, runner)
+      const bootRules = bootRulesOf(loop)
       if (bootRules !== undefined && driver.kind === 'cluster') await driver.answerBootCalls(bootRules)
       const warnings = securityWarningsOf(config, driver.self)
       if (warnings.length > 0) events.emit({ type: 'exposed', message: joinMessages(warnings) })
-      const health = await openHealthServer(config, serving)
+      const health = await openHealthServer(loop.config, serving)
       if (health !== undefined) tasks.push(health.closed)
       const exporting =
         seams.exportView?.(view, { signal, log }) ?? seams.exportMetrics?.({ view: publicViewOf(view), signal, log })
       if (exporting !== undefined) tasks.push(exporting)
       if (config.agent.listen !== undefined || (seams.exportView ?? seams.exportMetrics) !== undefined)
         tasks.push(view.survey.run())
-      isDaemon = true
-      tasks.push(...sources.map((source) => watchSource(source, running)))
+      watches = watchSources(sources, running)
+      tasks.push(watches.ended)
     } catch (error) {
       await stop()
       throw error
     }
+  }
+
+  async function reload(): Promise<{ file: string }> {
+    const { configFile } = seams
+    await started
+    if (configFile === undefined || watches === undefined) {
+      throw new RollcallError('usage', 'This agent gets its config from the program that it runs in. Restart that.')
+    }
+    const daemon = { loop, watches }
+    // One at a time, so that the last one has read the newest file.
+    const reloading = lastReload.then(() => reloadConfig(configFile, daemon))
+    lastReload = Promise.allSettled([reloading])
+    await reloading
+    return { file: configFile.path }
   }
 
   async function leave(): Promise<void> {
@@ -132,7 +156,7 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
 
   /** Only an agent that was started takes its node out. A single round, as from cron, leaves the cluster as it is. */
   async function leaveOnExit({ driver }: AgentResources): Promise<void> {
-    if (driver.kind === 'node' && (config.agent.leaveOnExit || driver.stopsWithAgent))
+    if (driver.kind === 'node' && (loop.config().agent.leaveOnExit || driver.stopsWithAgent))
       await leaveCluster(driver).catch(() => undefined) // the `leave_failed` event reports it
   }
 
@@ -151,19 +175,23 @@ export function assembleAgent(config: Config, seams: HostSeams): { agent: Agent;
     leave,
     stop,
   }
-  return { agent, view }
+  return { agent, view, reload }
 }
 
 /** Connects a controller's boot calls to the rules in state/boot-rules.ts. Undefined if the config has no `boot`. */
-function bootRulesOf(config: Config, { state, post }: Runner): BootRules | undefined {
-  const [topology] = Object.values(config.topologies)
-  const beam = controllerOf(config)
-  if (topology === undefined || beam?.boot === undefined) return undefined
+function bootRulesOf({ config, running }: AgentLoop): BootRules | undefined {
+  const { state, post } = running.runner
+  const [first] = Object.values(config().topologies)
+  const beam = controllerOf(config())
+  if (first === undefined || beam?.boot === undefined) return undefined
+  const topology = () => Object.values(config().topologies)[0] ?? first
   return {
-    graceMs: topology.policy.grace,
-    canDecide: (node) => canDecide(node, state, topology),
-    refusal: (node) => refusalOf(node, state, topology),
-    mayDial: (node, host) => mayDial(node, host, topology),
+    get graceMs() {
+      return topology().policy.grace
+    },
+    canDecide: (node) => canDecide(node, state, topology()),
+    refusal: (node) => refusalOf(node, state, topology()),
+    mayDial: (node, host) => mayDial(node, host, topology()),
     onAdmitted: (node) => post({ type: 'boot_admitted', node }),
     onResult: (outcome) => post({ type: 'boot_ended', outcome }),
     onUnlisted: (node) => post({ type: 'boot_unlisted', node }),

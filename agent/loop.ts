@@ -1,6 +1,7 @@
 // Opens the resources of an agent, runs its rounds, and closes them again. agent.ts adds what only a daemon has.
 import { type Config, controllerOf, nameRuleOf } from '../core/config/config.ts'
 import { RollcallError } from '../core/common/error.ts'
+import type { NodeName } from '../core/model/node-name.ts'
 import { plan } from '../core/plan/plan.ts'
 import { type Clock, systemClock } from '../runtime/clock.ts'
 import type { Log } from '../runtime/log.ts'
@@ -27,7 +28,11 @@ export interface AgentLoop {
   readonly events: Events
   /** The background work, which `stop` waits for. */
   readonly tasks: Promise<void>[]
-  /** Opens the resources and starts the rounds, at the first call only. */
+  /** The config in force. */
+  readonly config: () => Config
+  /** Goes on with another config, and with the resources that were opened for it. */
+  readonly replace: (config: Config, resources: AgentResources) => void
+  /** Opens the resources and starts the rounds, at the first call only. Resolves with the current resources. */
   readonly open: () => Promise<AgentResources>
   readonly discover: (options?: { timeoutMs?: number }) => Promise<Discovery>
   /** Stops everything, at the first call only. A daemon passes `prepare`, which runs while the rounds still do. */
@@ -35,8 +40,9 @@ export interface AgentLoop {
 }
 
 /** Creates the loop of an agent. It does nothing before `open` or `discover`. */
-export function assembleLoop(config: Config, seams: HostSeams): AgentLoop {
+export function assembleLoop(initial: Config, seams: HostSeams): AgentLoop {
   requireModernRuntime('rollcall/agent')
+  let config = initial
   const { clock = systemClock } = seams
   const role = roleFor(config, seams)
   const names = seams.distribution?.names ?? nameRuleOf(config)
@@ -51,6 +57,7 @@ export function assembleLoop(config: Config, seams: HostSeams): AgentLoop {
   let opening: Promise<AgentResources> | undefined
   let resources: AgentResources | undefined
   let survey: Survey | undefined
+  let hadListed = false
   let stopped: Promise<void> | undefined
 
   // The control socket opens before the node is reached, so the view must also work without the resources.
@@ -59,7 +66,8 @@ export function assembleLoop(config: Config, seams: HostSeams): AgentLoop {
     events,
     dialFailures: () => state.dials.failureCounts,
     bootCalls: () => (controllerOf(config)?.boot === undefined ? undefined : state.boot.stats),
-    hasListed: () => resources?.sources.some((source) => source.hasListed()) ?? false,
+    hasListed: () => hadListed || (resources?.sources.some((source) => source.hasListed()) ?? false),
+    isConfigChanged: (digest) => seams.configFile?.differsFrom(digest) ?? false,
     confirm: async (node) => await resources?.driver.confirm(node),
     get survey() {
       if (survey !== undefined) return survey
@@ -75,10 +83,20 @@ export function assembleLoop(config: Config, seams: HostSeams): AgentLoop {
 
   async function openAndRunLoop(): Promise<AgentResources> {
     resources = await openResources(config, seams, { role, state, snapshot, clock, signal, events })
-    survey = createSurvey({ ...resources, topologies: fullMeshes(config.topologies), clock, signal, snapshot })
+    const topologies = () => fullMeshes(config.topologies)
+    const groupOf = resources.groupOf && ((node: NodeName) => resources?.groupOf?.(node) ?? '')
+    survey = createSurvey({ ...resources, groupOf, topologies, clock, signal, snapshot })
     runner.start(resources)
     tasks.push(watchConnections(resources, running))
     return resources
+  }
+
+  function replace(next: Config, opened: AgentResources): void {
+    hadListed = view.hasListed()
+    config = next
+    resources = opened
+    opening = Promise.resolve(opened)
+    runner.replace(next, opened)
   }
 
   async function discoverNow({ timeoutMs = DISCOVER_TIMEOUT_MS } = {}): Promise<Discovery> {
@@ -103,5 +121,5 @@ export function assembleLoop(config: Config, seams: HostSeams): AgentLoop {
 
   const stop: typeof shutDown = (prepare) => (stopped ??= shutDown(prepare))
 
-  return { view, running, role, log, events, tasks, open, discover: discoverNow, stop }
+  return { view, running, role, log, events, tasks, config: () => config, replace, open, discover: discoverNow, stop }
 }

@@ -1,5 +1,5 @@
 import type { SocketSeam } from '../beam/open-socket.ts'
-import type { SourceConfig } from '../core/config/config.ts'
+import type { Config, SourceConfig } from '../core/config/config.ts'
 import type { plan } from '../core/plan/plan.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Log } from '../runtime/log.ts'
@@ -25,8 +25,19 @@ export interface AgentSeams {
   exportMetrics?: (options: ExportOptions) => Promise<void>
 }
 
+/** The file from which `rollcall agent` has its config. */
+export interface ConfigFile {
+  readonly path: string
+  /** Whether the config in force has another digest. */
+  differsFrom(digest: string): boolean
+  /** Reads the file again, and passes its config to `apply`. Rejects if it is invalid, or if `apply` does. */
+  reload(apply: (config: Config) => Promise<void>): Promise<void>
+}
+
 /** What a host inside this package can replace too. It is not part of the public API. */
 export interface HostSeams extends AgentSeams, SocketSeam {
+  /** @default none, and `rollcall reload` is refused */
+  configFile?: ConfigFile
   /** @default that of the distribution */
   driver?: Driver
   /** As `exportMetrics`, with the whole view. @default nothing */

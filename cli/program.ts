@@ -50,6 +50,7 @@ const LOADERS = {
   discover: async () => (await import('./commands/control.ts')).discover,
   pause: async () => (await import('./commands/control.ts')).pause,
   resume: async () => (await import('./commands/control.ts')).resume,
+  reload: async () => (await import('./commands/control.ts')).reload,
   serve: async () => (await import('./commands/serve.ts')).serve,
   config: async () => (await import('./config/config.ts')).config,
   schema: async () => (await import('./config/schema.ts')).schema,
@@ -155,6 +156,7 @@ function createProgram(exit: (code: number) => void): Command {
   command('discover', 'make the running agent query its sources now, and dial the nodes that are due').option(...json)
   command('pause', 'stop the running agent from connecting or disconnecting nodes')
   command('resume', 'resume a paused agent')
+  command('reload', 'make the running agent read its config again, without closing a connection')
   command('serve', 'run the discovery function, which serves the node list over HTTP')
     .option('--port <port>', 'the port to listen on', '8787')
     .option('--host <address>', 'the address to listen on', '127.0.0.1')

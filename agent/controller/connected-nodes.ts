@@ -20,7 +20,6 @@ import type { HiddenConnections } from './connections/hidden-connections.ts'
 interface ConnectedNodesOptions {
   readonly connections: HiddenConnections
   readonly joins: Joins
-  readonly minPeers: number | undefined
   /** The nodes that an earlier run listed. */
   readonly known: readonly NodeName[]
   /** Where that run found a node. */
@@ -39,8 +38,11 @@ const FIRST_ATTEMPT_MS = 30_000
 const CONFIRM_MS = 800
 
 /** Creates the list of connected nodes for one controller. Its first `list` dials the `known` nodes. */
-export function createConnectedNodes({ table, facts, clock }: ClusterContext, options: ConnectedNodesOptions) {
-  const { connections, joins, minPeers, known, addressOf } = options
+export function createConnectedNodes(
+  { table, facts, settings, clock }: ClusterContext,
+  options: ConnectedNodesOptions,
+) {
+  const { connections, joins, known, addressOf } = options
   const { views, records } = table
   let opened: Promise<void> | undefined
   /** The result of the last `list`. */
@@ -128,7 +130,7 @@ export function createConnectedNodes({ table, facts, clock }: ClusterContext, op
       const isIn = isStillIn(node) && (table.isInMesh(node) || peers.length > 0)
       if (!isIn) throw new RollcallError('not_connected', `${node} is not connected to all other nodes.`)
       const others = runningWithout(node, facts()).filter((other) => !peers.includes(other))
-      const required = minPeers ?? (records.get(node)?.joinedAt === undefined ? 1 : 0)
+      const required = settings.minPeers ?? (records.get(node)?.joinedAt === undefined ? 1 : 0)
       if (peers.length >= required || others.length === 0) return
       const shortage = `${node} has ${peers.length} of the ${required} peers that minPeers requires`
       throw new RollcallError('not_connected', `${shortage}, and ${listNames(others)} may be running.`)

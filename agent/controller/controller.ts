@@ -30,7 +30,7 @@ import { emitEvent } from '../../runtime/emit-event.ts'
 import type { Log } from '../../runtime/log.ts'
 import { createStream } from '../../runtime/stream.ts'
 import type { PlannedMembers } from '../state/inputs.ts'
-import type { ClusterDriver } from '../distributions/driver.ts'
+import type { ClusterDriver, ControllerSettings } from '../distributions/driver.ts'
 import { epmdOf } from '../distributions/erlang/diagnosis.ts'
 import { createIdentity, wireNames } from '../distributions/erlang/identity.ts'
 import {
@@ -70,12 +70,8 @@ export interface ControllerSeams extends SocketSeam {
   known?: readonly NodeName[]
   /** Where that run found a node. The host in its name may not be a listed address. */
   addressOf?: ((node: NodeName) => NodeAddress) | undefined
-  /** Set if the sources list only addresses, and the controller asks the nodes for their names. With `isSplit`, each basename is a group. */
-  naming?: { readonly isSplit: boolean } | undefined
-  /** The `minPeers` of the topology, if the config sets it. */
-  minPeers?: number | undefined
-  /** The `maxWait` of the topology. @default that of the default policy */
-  maxWaitMs?: number | undefined
+  /** @default those of a topology with full node names and the default policy */
+  settings?: Partial<ControllerSettings>
   /** @default those of the config */
   cookies?: Cookies | undefined
   /** Opens the hidden connections. @default over the Erlang distribution */
@@ -86,13 +82,20 @@ export interface ControllerSeams extends SocketSeam {
   env?: Record<string, string | undefined>
 }
 
+const DEFAULT_SETTINGS = {
+  discoversNames: false,
+  isSplit: false,
+  minPeers: undefined,
+  maxWaitMs: defaultPolicy.maxWait,
+}
 const NO_PLAN: PlannedMembers = { known: new Set(), listed: new Set(), addresses: new Map(), sources: 'pending' }
 
 /** Creates the driver of a controller. It opens no connection before `report` or `connect`. */
 export function createController(config: BeamConfig, seams: ControllerSeams): ClusterDriver {
-  const { self, isDefaultName = false, log, clock = systemClock, known = [], naming, env = process.env } = seams
-  const { cookies = createCookies(config, log), minPeers, maxWaitMs = defaultPolicy.maxWait, addressOf } = seams
-  const discoversNames = naming !== undefined
+  const { self, isDefaultName = false, log, clock = systemClock, known = [], env = process.env } = seams
+  const { cookies = createCookies(config, log), addressOf } = seams
+  const settings: ControllerSettings = { ...DEFAULT_SETTINGS, ...seams.settings }
+  const groupRules = { isSplit: settings.isSplit, cookies: cookies.all }
   const ending = new AbortController()
   const { signal } = ending
   const subscribers = new Set<() => void>()
@@ -100,15 +103,14 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
   const leaveNotices = createLeaveNotices(clock.now)
   const identity = createIdentity(wireNames(self, { isDefault: isDefaultName }), log)
   for (const local of identity.nodes) receiveLeaveNotices(local, leaveNotices)
-  const connector =
-    seams.connector ?? createConnector(config, { ...seams, identity, cookies, discoversNames, clock, env })
+  const connector = seams.connector ?? createConnector(config, { ...seams, identity, cookies, settings, clock, env })
   const table: NodeTable = createNodeTable({
     clock,
     signal,
-    rules: { isSplit: naming?.isSplit ?? false, cookies: cookies.all },
+    rules: groupRules,
     onChange() {
       const isInUse = (cookie: string) => isCookieInUse(cookie, records)
-      if (!signal.aborted && cookies.dropUnused(isInUse)) return table.noteNewCookie()
+      if (!signal.aborted && cookies.dropUnused(isInUse)) return table.noteNewRules()
       noteChange()
     },
   })
@@ -119,17 +121,15 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     const left = leaveNotices.ages()
     return { records, groupOf: table.groupOf, planned, hasLeaveNotice: (node) => Object.hasOwn(left, node) }
   }
-  const context: ClusterContext = { table, facts, cookies, clock, signal }
+  const context: ClusterContext = { table, facts, cookies, settings, clock, signal }
   const connections = createHiddenConnections(context, {
     connector,
-    maxWaitMs,
-    discoversNames,
     onRestart: (node) => leaveNotices.note(node, 'stays'),
   })
   if (config.cookieFile !== undefined) void followRotation(context, connections)
   void sendHeartbeats(context)
   const joins = createJoins(context, reportPartitions)
-  const connected = createConnectedNodes(context, { connections, joins, minPeers, known, addressOf })
+  const connected = createConnectedNodes(context, { connections, joins, known, addressOf })
   const marks = createJoinedMarks(context)
 
   function reportPartitions(group: NodeGroup): void {
@@ -178,9 +178,16 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     confirm: connected.confirm,
     disconnect: (node, options) => removeNode(table, node, options.signal),
     linksOf: connected.linksOf,
-    relayScan: createRelayScan(context, { usesEpmd: config.port === undefined, isSplit: naming?.isSplit ?? false }),
+    relayScan: createRelayScan(context, { usesEpmd: config.port === undefined }),
     creationOf: (node) => views.get(node)?.creation,
     cookieLabelOf: (node) => cookies.labelOf(table.groupOf(node).cookie),
+
+    configure(next) {
+      Object.assign(settings, next)
+      if (groupRules.isSplit === next.isSplit) return
+      groupRules.isSplit = next.isSplit
+      table.noteNewRules()
+    },
 
     async report() {
       const nodes = await connected.list()
@@ -238,7 +245,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       if (identity.nodes.some((local) => local.name === name)) throw sameName(name)
       const listenForBootCalls =
         seams.listenForBootCalls ?? (await import('../../beam/boot-listener.ts')).listenForBootCalls
-      bootCalls = createBootCalls(context, { connections, joins, marks, rules, discoversNames, onChange: noteChange })
+      bootCalls = createBootCalls(context, { connections, joins, marks, rules, onChange: noteChange })
       const epmd = { port: epmdOf(config, env).port, serve: config.epmd?.serve ?? false }
       const bound = await listenForBootCalls({
         name,

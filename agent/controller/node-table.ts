@@ -5,6 +5,7 @@
 import { RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Clock } from '../../runtime/clock.ts'
+import type { ControllerSettings } from '../distributions/driver.ts'
 import type { Views } from './cluster-view.ts'
 import type { Cookies } from './cookies.ts'
 import { type ClusterFacts, type GroupIdentity, type GroupRules, groupsOf, ownGroupOf } from './cluster-facts.ts'
@@ -34,6 +35,8 @@ export interface ClusterContext {
   readonly table: NodeTable
   readonly facts: () => ClusterFacts
   readonly cookies: Cookies
+  /** A reload changes them in place, so read each one when it is needed. */
+  readonly settings: ControllerSettings
   readonly clock: Clock
   /** Aborts when the controller closes. */
   readonly signal: AbortSignal
@@ -300,8 +303,8 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
       noteChange()
     }),
 
-    /** The controller has another cookie. */
-    noteNewCookie: () => noteChange(),
+    /** The controller has another cookie, or another rule for its groups. */
+    noteNewRules: () => noteChange(),
 
     /** The group of a node. It changes with the node's cookie, so ask again after each wait. */
     groupOf: (node: NodeName): NodeGroup => records.get(node)?.group ?? groupFor(ownGroupOf({ node }, rules)),

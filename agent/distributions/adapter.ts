@@ -72,6 +72,7 @@ export function driverOf(distribution: Distribution, { kind }: Role): Driver {
       kind,
       creationOf: (node) => distribution.creationOf?.(node),
       cookieLabelOf: (node) => distribution.cookieLabelOf?.(node),
+      configure: () => undefined,
       relayScan: async () => undefined,
       answerBootCalls: async (rules) => await distribution.answerBootCalls?.(rules),
     }

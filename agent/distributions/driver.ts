@@ -46,6 +46,17 @@ export interface RelayedScan {
   readonly nodes: readonly NodeName[]
 }
 
+/** What a controller takes from its topology. A reload can change it. */
+export interface ControllerSettings {
+  /** Whether the sources list only addresses, so that the controller asks the nodes for their names and ports. */
+  readonly discoversNames: boolean
+  /** Whether each basename is a cluster of its own. */
+  readonly isSplit: boolean
+  /** Undefined unless the config sets it. */
+  readonly minPeers: number | undefined
+  readonly maxWaitMs: number
+}
+
 /** The driver of a controller. */
 export interface ClusterDriver extends BaseDriver {
   readonly kind: 'cluster'
@@ -55,6 +66,8 @@ export interface ClusterDriver extends BaseDriver {
   cookieLabelOf(node: NodeName): string | undefined
   /** Scans an address through a member. Resolves with undefined if it finds no node, or no member responds. */
   relayScan(host: string, isWanted: (basename: string) => boolean): Promise<RelayedScan | undefined>
+  /** Applies the settings of a reloaded config. All connections stay. */
+  configure(settings: ControllerSettings): void
   /** Joins the nodes that call while they boot, until `close`. */
   answerBootCalls(rules: BootRules): Promise<void>
 }

@@ -2,11 +2,13 @@
 import type { BeamConfig, Config } from '../../core/config/config.ts'
 import { basenamePattern, splitsByBasename } from '../../core/config/controller.ts'
 import { whyNotDialable } from '../../core/model/allowlist.ts'
+import { defaultPolicy } from '../../core/model/policy.ts'
 import { ownEntry, type State } from '../../core/plan/state.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { ControllerSeams } from '../controller/controller.ts'
-import { createCookies } from '../controller/cookies.ts'
+import { type Cookies, createCookies } from '../controller/cookies.ts'
 import { createSourceOpener, type NamingOptions } from '../controller/names/named-source.ts'
+import type { ControllerSettings } from '../distributions/driver.ts'
 import { addressesIn, membersOf } from '../state/members.ts'
 import type { openSource } from '../plugins/open.ts'
 
@@ -17,16 +19,25 @@ export interface ControllerPartOptions
   readonly log: Log
   /** The state of an earlier run. */
   readonly state: State | undefined
+  /** The cookies that the controller had before a reload. */
+  readonly cookies: Cookies | undefined
+}
+
+/** How a controller opens its sources, and what its driver needs. */
+export interface ControllerParts {
+  readonly openSource: typeof openSource
+  readonly seams: Omit<ControllerSeams, 'self' | 'log'> & { readonly settings: ControllerSettings }
 }
 
 /** Creates what the sources and the distribution of a controller share: its cookies, and the nodes of an earlier run. */
 export function openControllerParts(
   config: Config,
-  { beam, log, state, ...naming }: ControllerPartOptions,
-): { openSource: typeof openSource; seams: Omit<ControllerSeams, 'self' | 'log'> } {
+  { beam, log, state, cookies = createCookies(beam, log), ...naming }: ControllerPartOptions,
+): ControllerParts {
   const [[name, topology] = ['']] = Object.entries(config.topologies)
   const sources = topology?.sources ?? []
-  const cookies = createCookies(beam, log)
+  const { minPeers, maxWait: maxWaitMs } = topology?.policy ?? defaultPolicy
+  const discoversNames = sources.some(basenamePattern)
   const stored = ownEntry(state?.topologies ?? {}, name)
   const addresses = addressesIn(state)
   // The state may be older than `hosts`.
@@ -40,10 +51,8 @@ export function openControllerParts(
       openSocket: naming.openSocket,
       cookies,
       known,
-      minPeers: topology?.policy.minPeers,
-      maxWaitMs: topology?.policy.maxWait,
       addressOf: (node) => addresses.get(node),
-      naming: sources.some(basenamePattern) ? { isSplit: splitsByBasename(sources) } : undefined,
+      settings: { discoversNames, isSplit: discoversNames && splitsByBasename(sources), minPeers, maxWaitMs },
     },
   }
 }

@@ -25,6 +25,8 @@ export interface Events {
   readonly counts: () => ReadonlyMap<string, number>
   /** The number of ongoing problems, by the type of the event that reported their start. */
   readonly troubles: () => ReadonlyMap<string, number>
+  /** Ends the problems of sources that a reload has replaced. A new source reports its own. */
+  readonly forgetSourceTroubles: () => void
   readonly close: () => void
 }
 
@@ -37,6 +39,7 @@ const RESOLVED_BY: Partial<Record<AgentEventType, AgentEventType>> = {
   plan_failed: 'plan_recovered',
   paused: 'resumed',
   registration_failed: 'registration_recovered',
+  reload_failed: 'reloaded',
   state_not_written: 'state_written',
 }
 
@@ -102,6 +105,7 @@ export function createEvents(log: () => Log, now: () => number = Date.now): Even
     recent: () => recent,
     counts: () => counts,
     troubles: () => new Map([...ongoing].map(([type, about]) => [type, about.size])),
+    forgetSourceTroubles: () => ongoing.get('registration_failed')?.clear(),
 
     stream() {
       const buffer: RecentEvent[] = []

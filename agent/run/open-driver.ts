@@ -14,7 +14,7 @@ export function fullMeshes(topologies: Config['topologies']): string[] {
 
 type OpeningOptions = Pick<
   ControllerSeams,
-  'self' | 'log' | 'known' | 'addressOf' | 'naming' | 'minPeers' | 'maxWaitMs' | 'cookies' | 'openSocket'
+  'self' | 'log' | 'known' | 'addressOf' | 'settings' | 'cookies' | 'openSocket'
 >
 
 /** Opens the driver of the configured distribution. Throws `config` if the config has none. */

@@ -1,28 +1,26 @@
 // Opens and closes what the runner acts on: the state file, the sources and the driver.
-import { type Config, controllerOf, type SourceConfig } from '../../core/config/config.ts'
+import type { Config, SourceConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import type { HealthReport } from '../../core/health/report.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { State } from '../../core/plan/state.ts'
 import type { SocketSeam } from '../../beam/open-socket.ts'
 import type { Source } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { VERSION } from '../../runtime/version.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
-import { findSelf, ownNode } from '../config/node-name.ts'
+import { findSelf } from '../config/node-name.ts'
 import { driverOf } from '../distributions/adapter.ts'
 import type { Distribution } from '../distributions/distribution.ts'
 import type { ClusterDriver, Driver } from '../distributions/driver.ts'
 import { openDriver } from './open-driver.ts'
+import { type ConfiguredSources, openSources } from './open-sources.ts'
 import type { Events } from './events.ts'
 import type { StateWriter } from './state-file.ts'
-import { type OpenSource, openSource } from '../plugins/open.ts'
+import type { OpenSource } from '../plugins/open.ts'
 import type { GroupOf } from '../state/facts.ts'
 import { configuredGroups } from '../state/groups.ts'
-import { healthReportOf } from '../state/health-report.ts'
 import type { DeferredWarning } from '../state/inputs.ts'
-import { addressesIn, isMember } from '../state/members.ts'
+import { addressesIn } from '../state/members.ts'
 import type { Role } from '../state/role.ts'
 import type { Snapshot } from '../state/snapshot.ts'
 import type { AgentState } from '../state/state.ts'
@@ -35,6 +33,8 @@ export interface AgentResources {
   /** Undefined unless the agent is a controller. */
   readonly groupOf: GroupOf | undefined
   readonly sources: readonly OpenSource[]
+  /** Opens the sources of another config, for the same driver. */
+  readonly openSources: (config: Config) => Promise<ConfiguredSources>
   /** The state of an earlier run, and the writer of this one's. Undefined without a state file. */
   readonly saved: State | undefined
   readonly deferred: readonly DeferredWarning[] | undefined
@@ -66,7 +66,7 @@ export async function openResources(
   seams: ResourceSeams,
   { role, state, snapshot, clock, signal, events }: ResourceOptions,
 ): Promise<AgentResources> {
-  const { distribution, loadSource: load, openSocket } = seams
+  const { distribution } = seams
   const log = events.logFor()
   for (const { message, ...fields } of config.warnings ?? []) log.warn(fields, message)
   const self = config.node ?? distribution?.self ?? findSelf(config, process.env)
@@ -75,51 +75,13 @@ export async function openResources(
     throw new RollcallError('config', message)
   }
   let opened: Driver | undefined
-  // A source asks for the address only when it is queried, and the driver is open by then.
-  const address = () => (opened?.kind === 'node' ? opened.address() : undefined)
-  const incarnation = async () => (await opened?.report())?.incarnation
-  function reportOn(topology: string): HealthReport | undefined {
-    const counts = healthReportOf(topology, { snapshot: snapshot(), state, config })
-    return counts && { version: VERSION, ...counts }
-  }
   const file = config.agent.state
   // Import it only if there is a state file: it needs node:fs/promises, which costs each agent 1 MB of memory.
   const stateFile = file === undefined ? undefined : { file, ...(await import('./state-file.ts')) }
   const { saved, deferred } = (await stateFile?.readStateFile(stateFile.file, log)) ?? {}
-  const beam = controllerOf(config)
-  const creationOf = (node: NodeName) => (opened?.kind === 'cluster' ? opened.creationOf(node) : undefined)
-  const controller =
-    beam &&
-    (await import('./controller-parts.ts')).openControllerParts(config, {
-      beam,
-      self,
-      log,
-      state: saved,
-      creationOf,
-      relayScan: async (host, isWanted) =>
-        opened?.kind === 'cluster' ? await opened.relayScan(host, isWanted) : undefined,
-      isKnown: (node) => isMember(state.planState, node),
-      openSocket,
-    })
-  const open = controller?.openSource ?? openSource
-  const topologies = Object.entries(config.topologies)
-  const opening = topologies.flatMap(([topology, { sources, intervalMs, followsTtl }]) =>
-    sources.map((source) =>
-      open(source, {
-        topology,
-        intervalMs,
-        followsTtl,
-        self: ownNode(config, self),
-        address,
-        incarnation,
-        report: () => reportOn(topology),
-        clock,
-        log: events.logFor({ topology }),
-        ...(load && { load }),
-      }),
-    ),
-  )
-  const sources = await Promise.all(opening)
+  const { loadSource: load, openSocket } = seams
+  const shared = { self, state, snapshot, clock, events, load, openSocket, driver: () => opened }
+  const { sources, controller } = await openSources(config, { ...shared, planState: saved, cookies: undefined })
   const addressOf = (node: NodeName) => addressesIn(state.plan?.state ?? saved).get(node)
   const driver =
     seams.driver ??
@@ -131,6 +93,8 @@ export async function openResources(
     driver,
     groupOf: driver.kind === 'cluster' ? groupsOf(config, driver) : undefined,
     sources,
+    openSources: (next) =>
+      openSources(next, { ...shared, planState: state.planState, cookies: controller?.seams.cookies }),
     saved:
       saved && stateFile?.ageState(stateFile.withoutDials(saved), { now: clock.now(), topologies: config.topologies }),
     deferred,
@@ -139,7 +103,7 @@ export async function openResources(
 }
 
 /** A controller's groups follow from its config and, during a rotation, from the cookies. */
-function groupsOf(config: Config, driver: ClusterDriver): GroupOf {
+export function groupsOf(config: Config, driver: ClusterDriver): GroupOf {
   const groupByName = configuredGroups(config)
   return (node) => {
     const cookie = driver.cookieLabelOf(node)

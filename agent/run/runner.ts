@@ -20,6 +20,8 @@ export interface Runner {
   readonly state: Readonly<AgentState>
   /** Starts the rounds. They end when the signal aborts. */
   start(resources: AgentResources): void
+  /** Goes on with the config and the resources of a reload. The input `reloaded` must follow. */
+  replace(config: Config, resources: AgentResources): void
   /** Steps at once, and starts the effects. */
   readonly post: (input: AgentInput) => void
   /** Resolves as soon as the state satisfies the predicate, which is tested now and after each step. */
@@ -37,7 +39,8 @@ type RunnerOptions = Pick<StepContext, 'role' | 'plan' | 'names'> & {
 const REPLACED = Symbol('replaced')
 
 /** Creates the runner of an agent that has not started. */
-export function createRunner(config: Config, { clock, signal, events, ...settings }: RunnerOptions): Runner {
+export function createRunner(initial: Config, { clock, signal, events, ...settings }: RunnerOptions): Runner {
+  let config = initial
   const state = createState(config)
   const isInKubernetes = process.env.KUBERNETES_SERVICE_HOST !== undefined
   const waiters = new Set<{ predicate: () => boolean; resolve: () => void }>()
@@ -178,6 +181,11 @@ export function createRunner(config: Config, { clock, signal, events, ...setting
         })
       }
       post({ type: 'start', self, saved: opened.saved, deferred: opened.deferred })
+    },
+
+    replace(next, opened) {
+      config = next
+      resources = opened
     },
 
     async until(predicate) {

@@ -41,7 +41,7 @@ export interface SurveyOptions {
   /** The groups of a controller. */
   groupOf?: GroupOf | undefined
   /** The topologies whose members are all connected to each other. */
-  topologies: readonly string[]
+  topologies: () => readonly string[]
   clock: Clock
   signal: AbortSignal
   log: Log
@@ -88,7 +88,7 @@ export function createSurvey(options: SurveyOptions): Survey {
 
   /** The sets of nodes that should all be connected to each other. */
   function meshesOf({ expected }: Snapshot): ReadonlySet<NodeName>[] {
-    const meshes = topologies.flatMap((topology) => expected.get(topology) ?? [])
+    const meshes = topologies().flatMap((topology) => expected.get(topology) ?? [])
     if (groupOf === undefined) return meshes
     return meshes.flatMap((mesh) => Array.from(Map.groupBy(mesh, groupOf).values(), (nodes) => new Set(nodes)))
   }
@@ -98,7 +98,7 @@ export function createSurvey(options: SurveyOptions): Survey {
       const message = 'This distribution cannot ask other nodes for their connections.'
       throw new RollcallError('survey_unsupported', message)
     }
-    if (topologies.length === 0) {
+    if (topologies().length === 0) {
       const message = 'No topology has mesh: full. Missing connections are reported only for a full mesh.'
       throw new RollcallError('survey_unsupported', message)
     }
@@ -155,7 +155,7 @@ export function createSurvey(options: SurveyOptions): Survey {
   /** Whether this agent makes the reports. If every agent did, a mesh of 150 nodes would make 22,500 calls a minute. */
   function isCollector(): boolean {
     const current = snapshot()
-    if (current.plan === undefined || !driver.canSurvey || topologies.length === 0) return false
+    if (current.plan === undefined || !driver.canSurvey || topologies().length === 0) return false
     if (current.role.answersForAll) return true
     return meshesOf(current).every((mesh) => [...mesh].every((node) => node >= self || !current.links.has(node)))
   }

@@ -21,6 +21,47 @@ export async function deliver(runner: Runner, { topology, id }: OpenSource, obse
   await runner.until(() => !runner.state.observations.queued.includes(input))
 }
 
+/** The watches of a daemon's sources. */
+export interface SourceWatches {
+  /** Ends the current watches at the loop's next step, and then watches these sources. */
+  replace(sources: readonly OpenSource[]): Promise<void>
+  /** Resolves when the signal has aborted, and the last watches have ended. */
+  readonly ended: Promise<void>
+}
+
+/** Watches sources until they are replaced, or until the signal aborts. */
+export function watchSources(first: readonly OpenSource[], context: WatchContext): SourceWatches {
+  const { promise: ended, resolve } = Promise.withResolvers<void>()
+  let ending = new AbortController()
+  let watching = Promise.resolve()
+
+  async function watchAll(sources: readonly OpenSource[]): Promise<void> {
+    if (context.signal.aborted) return
+    ending = new AbortController()
+    const { signal } = ending
+    await Promise.all(sources.map((source) => watchSource(source, { ...context, signal })))
+  }
+
+  function end(): void {
+    ending.abort()
+    // A watch that waits for the state notices its end only at a step.
+    context.runner.post({ type: 'changed' })
+    resolve(watching)
+  }
+
+  watching = watchAll(first)
+  if (context.signal.aborted) end()
+  else context.signal.addEventListener('abort', end, { once: true })
+  return {
+    ended,
+    async replace(sources) {
+      ending.abort()
+      await watching
+      watching = watchAll(sources)
+    },
+  }
+}
+
 /**
  * Delivers the observations of a source until `signal` aborts. A source that may announce the node runs only while the
  * node does. That loses nothing, because no plan is made without the node.

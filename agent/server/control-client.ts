@@ -1,13 +1,18 @@
-// The client of the control socket, for `rollcall leave`, `discover`, `pause` and `resume`.
+// The client of the control socket, for the commands that change a running agent.
 import { connect, type NetConnectOpts } from 'node:net'
 import { resolve } from 'node:path'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 
 /** What a running agent does on request. */
-export type ControlCommand = 'leave' | 'discover' | 'pause' | 'resume'
+export type ControlCommand = 'leave' | 'discover' | 'pause' | 'resume' | 'reload'
 
-// Longer than the 10 s in which an agent tries to leave the cluster, and than the 30 s of a round.
-const TIMEOUT_MS = { leave: 15_000, discover: 35_000, pause: 5_000, resume: 5_000 }
+interface Problem {
+  readonly code?: string
+  readonly detail?: string
+}
+
+// Longer than the 10 s in which an agent tries to leave the cluster, and than the 30 s of a round or a plugin's load.
+const TIMEOUT_MS = { leave: 15_000, discover: 35_000, pause: 5_000, resume: 5_000, reload: 40_000 }
 // There is no agent at the socket: it does not exist, or its agent has died.
 const ABSENT = new Set(['ENOENT', 'ECONNREFUSED'])
 
@@ -35,8 +40,9 @@ export async function sendCommand(path: string, command: ControlCommand): Promis
   }
   const document = parse(text)
   if (status === '200') return document
-  const { code = `${command}_failed`, detail = text } = document as { code?: string; detail?: string }
-  throw new AnyCodeError(code, `The agent could not ${command} (HTTP ${status}). ${detail}`)
+  const { code = `${command}_failed`, detail = `It responded with HTTP ${status}: ${text}` } = document as Problem
+  const cause = status === '404' ? 'It runs an older version of rollcall. Restart it with this one.' : detail
+  throw new AnyCodeError(code, `The agent could not ${command}. ${cause}`)
 }
 
 /** Whether a program accepts connections at this address. Rejects if this user may not connect to the socket there. */

@@ -16,6 +16,7 @@ export interface Controls extends Record<ControlCommand, () => unknown> {
   discover: () => Promise<Discovery>
   pause: () => void
   resume: () => void
+  reload: () => Promise<{ file: string }>
 }
 
 interface ControlOptions {
@@ -25,20 +26,15 @@ interface ControlOptions {
 }
 
 /**
- * Accepts commands on the Unix socket at `path` until `signal` aborts: POST /v1/leave, /v1/discover, /v1/pause and /v1/resume. Serves GET for each
- * path in `reports`. Replaces the socket of an agent that has died. Throws `agent_running` if another agent is listening there, and `control_failed`
- * if the socket cannot be created. `closed` resolves when the server has stopped.
+ * Accepts commands on the Unix socket at `path` until `signal` aborts: POST /v1/NAME for each of `controls`. Serves GET
+ * for each path in `reports`. Replaces the socket of an agent that has died. Throws `agent_running` if another agent is
+ * listening there, and `control_failed` if the socket cannot be created. `closed` resolves when the server has stopped.
  */
 export async function serveControl(
   path: string,
   { controls, reports = {}, signal }: ControlOptions,
 ): Promise<{ closed: Promise<void> }> {
-  const commands: Record<string, () => unknown> = {
-    '/v1/leave': controls.leave,
-    '/v1/discover': controls.discover,
-    '/v1/pause': controls.pause,
-    '/v1/resume': controls.resume,
-  }
+  const commands = Object.fromEntries(Object.entries(controls).map(([name, run]) => [`/v1/${name}`, run]))
 
   async function respond({ method, url = '' }: IncomingMessage): Promise<AgentResponse> {
     const [path = '', query] = url.split('?', 2)

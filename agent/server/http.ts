@@ -22,8 +22,8 @@ import { reportsOf } from './reports.ts'
 interface HealthOptions {
   view: StatusView
   signal: AbortSignal
-  /** A caller that sends it as a bearer token may read everything, from any address. */
-  token?: string | undefined
+  /** The current token. A caller that sends it as a bearer token may read everything, from any address. */
+  token?: () => string | undefined
 }
 
 // The status page, and the files that it loads.
@@ -36,7 +36,7 @@ const ONE_NODE = '/readyz/'
  */
 export async function serveHealth(
   listen: string,
-  { view, signal, token }: HealthOptions,
+  { view, signal, token: currentToken }: HealthOptions,
 ): Promise<{ url: string; closed: Promise<void> }> {
   const { host, port } = addressIn(listen)
   const publicRoutes: Record<string, () => AgentResponse> = {
@@ -48,13 +48,14 @@ export async function serveHealth(
   const privateRoutes = reportsOf(view)
 
   async function respond(request: IncomingMessage): Promise<AgentResponse> {
+    const token = currentToken?.()
     const isAuthenticated = token !== undefined && (await hasToken(request, token))
     if (!isAuthenticated && isLoopback(host) && !hasLoopbackHost(request)) {
       return problem(403, 'host_forbidden', 'The Host header is not allowed. Use localhost, 127.0.0.1 or [::1].')
     }
     if (request.method !== 'GET' && request.method !== 'HEAD') {
       const detail =
-        'This port is read-only and accepts only GET. For leave, discover, pause and resume, run the rollcall command of this version, which uses the control socket (agent.control).'
+        'This port is read-only and accepts only GET. For leave and the other commands, run the rollcall command of this version, which uses the control socket (agent.control).'
       return { ...problem(405, 'method_not_allowed', detail), headers: { Allow: 'GET, HEAD' } }
     }
     const [path = '', query] = request.url?.split('?', 2) ?? []

@@ -38,12 +38,13 @@ export async function openControlSocket(
 
 /** Opens the HTTP server. Undefined without `agent.listen`. */
 export async function openHealthServer(
-  { agent: { listen, token } }: Config,
+  config: () => Config,
   { view, signal, log }: AgentServerOptions,
 ): Promise<{ closed: Promise<void> } | undefined> {
+  const { listen } = config().agent
   if (listen === undefined) return undefined
   const { serveHealth } = await import('./http.ts')
-  const server = await serveHealth(listen, { view, signal, token })
+  const server = await serveHealth(listen, { view, signal, token: () => config().agent.token })
   log.info({ url: server.url }, 'http server listening: status page, /healthz, /readyz, /metrics, /v1')
   return server
 }

@@ -74,6 +74,8 @@ export const EVENT_LEVELS = {
   plan_recovered: 'info',
   paused: 'warn',
   resumed: 'info',
+  reloaded: 'info',
+  reload_failed: 'warn',
   control_failed: 'warn',
   exposed: 'warn',
   state_not_written: 'warn',

@@ -22,6 +22,7 @@ export type AgentInput =
   // A single run ends, and has no state file in which a warning could wait.
   | { readonly type: 'flush_warnings' }
   | { readonly type: 'stop' }
+  | ReloadInput
   // The time that the last step returned as `wakeAt` has come.
   | { readonly type: 'timer' }
   // News from a source, from the driver (a connection has changed), and from the protocol for unreachable pairs.
@@ -37,6 +38,21 @@ export type AgentInput =
   | { readonly type: 'left'; readonly failure?: Thrown | undefined }
   | { readonly type: 'announced' | 'continue' }
   | BootInput
+
+/** The context has another config from now on. */
+export interface ReloadInput {
+  readonly type: 'reloaded'
+  /** The sources that are new, or have other options. */
+  readonly changed: readonly SourceId[]
+  /** The first observations of some of them. */
+  readonly observations: readonly QueuedObservation[]
+}
+
+/** A source of the config. */
+export interface SourceId {
+  readonly topology: string
+  readonly id: string
+}
 
 /** The course of a controller's boot calls. A stranger is a caller that failed before it had proven the cookie. */
 export type BootInput =

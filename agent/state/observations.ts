@@ -4,8 +4,8 @@
 //
 // The same holds for a *late* response: one that waited in the queue while the connections could not be listed. Its source made no lookup meanwhile.
 import type { Plan } from '../../core/plan/types.ts'
-import type { QueuedObservation } from './inputs.ts'
-import type { AgentState, SourceId, StepContext } from './state.ts'
+import type { QueuedObservation, SourceId } from './inputs.ts'
+import type { AgentState, StepContext } from './state.ts'
 
 // A lookup ends within this time.
 const LOOKUP_MS = 30_000

@@ -23,6 +23,7 @@ import type {
   Effect,
   PairVerdict,
   QueuedObservation,
+  SourceId,
   Thrown,
 } from './inputs.ts'
 import type { EpmdNames } from './reach.ts'
@@ -76,12 +77,6 @@ export interface ObservationState {
   hasResponse: boolean
   /** The last observation of each source that has unnamed addresses. Only a controller has any, and it has one topology. */
   readonly scanned: Map<string, ScannedObservation>
-}
-
-/** A source of the config. */
-export interface SourceId {
-  readonly topology: string
-  readonly id: string
 }
 
 /** connections.ts */

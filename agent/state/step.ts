@@ -15,6 +15,7 @@ import { recordEpmdNames, resetFormed } from './formed-history.ts'
 import type { AgentInput, Effect } from './inputs.ts'
 import { dueJobs, wakeTime } from './jobs.ts'
 import { checkLeft, disconnectAgain, endAnnouncing, endDisconnecting, requestLeave } from './leave.ts'
+import { adoptConfig, isConfigured } from './reload.ts'
 import { continueRound, endListing, startRound } from './round.ts'
 import { type AgentState, emit, type StepContext, type Turn } from './state.ts'
 import { deferWarnings, restoreWarnings, reviewWarnings } from './warnings.ts'
@@ -52,9 +53,13 @@ function handle(state: AgentState, input: AgentInput, turn: Turn): void {
       state.observations.queued = []
       // A leave that waits for its timer must end too. Its call fails, as each call does now.
       return disconnectAgain(state, turn)
+    case 'reloaded':
+      adoptConfig(state, input, turn)
+      return requestRound(state)
     case 'timer':
       return startDueJobs(state, turn)
     case 'observation':
+      if (!isConfigured({ topology: input.topology, id: input.observation.source }, turn)) return
       if (state.life !== 'stopped') state.observations.queued.push(input)
       return requestRound(state)
     case 'changed':

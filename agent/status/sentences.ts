@@ -82,3 +82,7 @@ export function describeUnexpectedNodes({
 export function mentions(message: string, node: string): boolean {
   return message.split(/[\s(]+/).some((word) => word === node || word.replace(/(?:'s)?[.,:;)]*$/, '') === node)
 }
+
+/** What `status`, `doctor` and `plan` say after an edit. */
+export const CONFIG_CHANGED =
+  'The config file differs from the config that the agent runs. Run rollcall reload to apply it.'

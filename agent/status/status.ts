@@ -30,6 +30,8 @@ export interface AgentStatus {
   error?: ErrorInfo
   /** The agent changes no connection until `rollcall resume`. */
   paused?: true
+  /** The caller's config file differs from the config that the agent runs. */
+  configChanged?: true
   /** Empty before the first plan. */
   topologies: Record<string, PlanTopologyReport>
   peers: readonly PeerReport[]

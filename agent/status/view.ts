@@ -15,6 +15,8 @@ export interface StatusView {
   bootCalls(): BootStats | undefined
   /** Whether a source has listed a node since the agent started. */
   hasListed(): boolean
+  /** Whether a config file with this digest differs from the one that the agent runs. */
+  isConfigChanged(digest: string): boolean
   /** Checks that a connected node still is. Rejects with the cause if it is not. */
   confirm(node: NodeName): Promise<void>
   readonly survey: Survey

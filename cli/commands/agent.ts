@@ -1,26 +1,27 @@
 // `rollcall agent`: runs the agent of agent/agent.ts as a process. It adds what a library must not do: V8 flags, signal handlers and a default socket.
-import { resolve } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import { assembleAgent } from '../../agent/agent.ts'
 import { VERSION } from '../../runtime/version.ts'
+import { openConfigFile } from '../shared/config-file.ts'
 import { findControl } from '../shared/find-control.ts'
-import { type CommonOptions, loadAgentConfig } from '../shared/load-config.ts'
+import { reloadAtHangup } from '../shared/hangup.ts'
+import type { CommonOptions } from '../shared/load-config.ts'
 import { untilSignal } from '../shared/own-process.ts'
 
 const NO_CONTROL =
   'cannot create a private directory for the control socket, so rollcall leave cannot reach this agent; set agent.control'
 
-/** Runs a controller, a sidecar or a JavaScript node until SIGINT or SIGTERM. */
+/** Runs a controller, a sidecar or a JavaScript node until SIGINT or SIGTERM. SIGHUP reloads its config. */
 export async function agent(options: CommonOptions): Promise<number> {
   // V8 otherwise doubles the space for new objects when many nodes connect at once, and keeps it: 20 MB of 110 for 100 nodes.
   setFlagsFromString('--semi-space-growth-factor=1')
   // It also lets the heap grow to four times the live data before it collects, and keeps those pages: another 30 MB.
   setFlagsFromString('--heap-growing-percent=50')
-  const { config, log } = await loadAgentConfig(options)
+  const { config, log, configFile } = await openConfigFile(options)
   const sources = Object.entries(config.topologies).map(([name, { sources }]) => [name, sources.map(({ id }) => id)])
   const { node } = config
   log.info(
-    { version: VERSION, node, config: resolve(options.config), topologies: Object.fromEntries(sources) },
+    { version: VERSION, node, config: configFile.path, topologies: Object.fromEntries(sources) },
     'agent starting',
   )
   const signalled = untilSignal(log)
@@ -29,7 +30,10 @@ export async function agent(options: CommonOptions): Promise<number> {
   const exports = wantsOtlp(process.env) && {
     exportView: (await import('../../agent/status/otlp.ts')).exportOverOtlp,
   }
-  const { agent: running } = assembleAgent({ ...config, agent: { ...config.agent, control } }, { log, ...exports })
+  const seams = { log, configFile, ...exports }
+  const { agent: running, reload } = assembleAgent({ ...config, agent: { ...config.agent, control } }, seams)
+  // The event `reload_failed` reports a refusal.
+  reloadAtHangup(() => void reload().catch(() => undefined), log)
   try {
     await Promise.race([running.start(), signalled])
     await signalled

@@ -1,5 +1,6 @@
-// `rollcall discover`, `pause` and `resume`: commands that are sent to the running agent over its control socket.
-import { RollcallError } from '../../core/common/error.ts'
+// The commands that are sent to the running agent over its control socket.
+import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
+import { joinMessages } from '../../core/common/excerpt.ts'
 import { type ControlCommand, sendCommand } from '../../agent/server/control-client.ts'
 import type { Discovery } from '../../agent/run/discover.ts'
 import { findControl } from '../shared/find-control.ts'
@@ -35,6 +36,22 @@ export async function pause(options: CommonOptions): Promise<number> {
 export async function resume(options: CommonOptions): Promise<number> {
   await sendToAgent(options, 'resume')
   return 0
+}
+
+/** Makes the running agent read its config file again. If the agent refuses it, the previous config stays in force. */
+export async function reload(options: CommonOptions): Promise<number> {
+  try {
+    const { file } = (await sendToAgent(options, 'reload')) as { file: string }
+    printLines([`Reloaded ${file}.`])
+    return 0
+  } catch (error) {
+    if (!(error instanceof RollcallError)) throw error
+    const outcome =
+      error.code === 'agent_unreachable'
+        ? 'A change of node, agent.control or agent.state moves the socket, and needs a restart.'
+        : 'Nothing was reloaded.'
+    throw new AnyCodeError(error.code, joinMessages([error.message, outcome]), { cause: error })
+  }
 }
 
 async function sendToAgent(options: CommonOptions, name: ControlCommand): Promise<unknown> {

@@ -1,12 +1,19 @@
 // Formats the output of `rollcall plan`.
 import { listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
+import type { State } from '../../core/plan/state.ts'
 import type { PlanEvent, PlanTopology } from '../../core/plan/types.ts'
 import type { AgentPlan, DialFailure } from '../../agent/state/agent-plan.ts'
 import { describeTopology } from '../../agent/state/formation.ts'
+import { isMember, membersOf } from '../../agent/state/members.ts'
 import type { Roster } from '../../agent/state/peers.ts'
 import type { Role } from '../../agent/state/role.ts'
-import { describeReason, describeUnexpectedNodes, type StepReason } from '../../agent/status/sentences.ts'
+import {
+  CONFIG_CHANGED,
+  describeReason,
+  describeUnexpectedNodes,
+  type StepReason,
+} from '../../agent/status/sentences.ts'
 import type { KnownLinks } from './known-links.ts'
 import { describeOutcome } from './lookup.ts'
 
@@ -20,6 +27,8 @@ interface PlanSummary {
   readonly topologies: Record<string, PlanTopology>
   /** The agent's state file, if the plan continues from it. */
   readonly stateFile: string | undefined
+  /** The state of a running agent that has another config. */
+  readonly stateBeforeEdit: State | undefined
 }
 
 interface Step {
@@ -47,6 +56,7 @@ export function describePlan(plan: AgentPlan, summary: PlanSummary): string[] {
       .filter(({ type }) => type !== 'member_listed' && type !== 'source_failed')
       .map((event) => describeNote(event, plan)),
     ...describeUnexpectedNodes(known).map(({ message }) => message),
+    ...(summary.stateBeforeEdit === undefined ? [] : [CONFIG_CHANGED]),
   ]
   return [
     `${self}, ${describeLinks(summary, plan.groups?.length ?? 1)}`,
@@ -88,6 +98,7 @@ function describeSteps(plan: AgentPlan, summary: PlanSummary): string[] {
     ...plan.disconnect.map((step) => describeStep('disconnect', step)),
     ...plan.hold.map((step) => describeStep('hold', step)),
     ...describeUnnamed(summary),
+    ...describeDropped(plan, summary),
     ...(plan.leave
       ? [line('leave', `${self}  was asked to leave, is kept out of the cluster, or is no longer listed`)]
       : []),
@@ -95,6 +106,14 @@ function describeSteps(plan: AgentPlan, summary: PlanSummary): string[] {
       ? [line('unknown', `${listNames([...new Set(failed)])} failed, so there may be more nodes to connect`)]
       : describeNewlyMissing(plan, summary)),
   ]
+}
+
+/** Lists the connected nodes that were listed only by a source that the edit has removed. */
+function describeDropped({ state }: AgentPlan, { stateBeforeEdit, known, topologies }: PlanSummary): string[] {
+  const before = new Set(Object.keys(topologies).flatMap((topology) => membersOf(stateBeforeEdit, topology)))
+  return known.links
+    .filter((node) => before.has(node) && !isMember(state, node))
+    .map((node) => line('unlisted', `${node}  its source is gone from the config; it stays connected`))
 }
 
 /** Lists the addresses without a member, with the cause unless a source's line has it already. */

@@ -42,7 +42,8 @@ export async function plan(options: PlanOptions, topology?: string): Promise<num
   // With --connected or --state, the user says where the plan starts.
   const usesHistory = assumed === undefined && options.state === undefined
   const agentState = usesHistory && agent === undefined ? await readAgentState(config, log) : undefined
-  const before = ownState ?? agentState
+  const edited = usesHistory ? agent?.stateBeforeEdit : undefined
+  const before = ownState ?? agentState ?? (edited && withoutDials(edited))
   const known: KnownLinks = assumed
     ? { links: assumed }
     : (agent?.known ?? (await queryNodes(topologies, { config, before })))
@@ -62,16 +63,18 @@ export async function plan(options: PlanOptions, topology?: string): Promise<num
     links: new Set(links),
     failures,
     isDryRun: true,
+    isPaused: usesHistory && agent?.plan.paused === true,
     unnamed: unnamedIn(observations),
     groupOf: input.isController ? configuredGroups(config) : undefined,
   })
   const shown = { plan: own.plan ?? made, roster: own }
-  const { plan: decided, roster } = usesHistory && agent !== undefined ? withAgentSteps(shown, agent) : shown
+  const followsAgent = usesHistory && agent !== undefined && edited === undefined
+  const { plan: decided, roster } = followsAgent ? withAgentSteps(shown, agent) : shown
   if (options.state !== undefined) await writeState(options.state, decided.state)
 
   const stateFile = agentState && config.agent.state
   if (options.json) printJson(decided)
-  else printLines(describePlan(decided, { ...input, role, known, roster, stateFile }))
+  else printLines(describePlan(decided, { ...input, role, known, roster, stateFile, stateBeforeEdit: edited }))
   return observations.some(({ outcome }) => outcome === 'failed') ? 1 : 0
 }
 

@@ -1,17 +1,20 @@
-// What `rollcall plan` takes from a running agent. It uses only reports that every released agent has, so that a new version can be tried beside an
-// old agent.
+// What `rollcall plan` takes from a running agent. It needs only reports that every released agent has, so that a new
+// version can be tried beside an old agent.
 import type { NodeName } from '../../core/model/node-name.ts'
+import type { State } from '../../core/plan/state.ts'
 import type { AgentPlan } from '../../agent/state/agent-plan.ts'
 import { type PeerReport, peersAt, peersOf, type Roster } from '../../agent/state/peers.ts'
 import { reachOf } from '../../agent/state/reach.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
-import { type AgentLocation, readReport } from '../shared/running-agent.ts'
+import { type AgentLocation, readReport, readStatus } from '../shared/running-agent.ts'
 import type { KnownLinks } from './known-links.ts'
 
 /** The last plan of the running agent, and its view of each peer. */
 interface RunningAgent extends Roster {
   readonly plan: Omit<AgentPlan, 'state'>
   readonly known: KnownLinks
+  /** Set if the agent runs another config. Its steps then do not apply, and a reload would go on from this state. */
+  readonly stateBeforeEdit: State | undefined
 }
 
 /** What `rollcall plan` prints. */
@@ -20,15 +23,14 @@ interface ShownPlan {
   readonly roster: Roster
 }
 
-type PlanReport = Omit<AgentPlan, 'state'> & Pick<AgentStatus, 'error'> & { links: NodeName[] }
+type PlanReport = Omit<AgentPlan, 'state'> & Pick<AgentStatus, 'error'> & { links: NodeName[]; state?: State }
 
 /** Asks the running agent. Returns undefined if none responds, or if its plan is out of date. */
 export async function queryAgent(location: AgentLocation): Promise<RunningAgent | undefined> {
-  const [plan, status] = await Promise.all([
-    readReport<PlanReport>('/v1/plan', location).catch(() => undefined),
-    // The first release has no such report.
-    readReport<AgentStatus>('/v1/status', location).catch(() => undefined),
-  ])
+  // The first release has no such report.
+  const status = await readStatus(location).catch(() => undefined)
+  const path = status?.configChanged ? '/v1/plan?state' : '/v1/plan'
+  const plan = await readReport<PlanReport>(path, location).catch(() => undefined)
   if (plan === undefined || plan.error !== undefined) return undefined
   const failures = new Map(
     [...plan.connect, ...plan.hold].flatMap(({ node, lastError: error }) =>
@@ -38,6 +40,7 @@ export async function queryAgent(location: AgentLocation): Promise<RunningAgent 
   const unexpected = status && { unlisted: status.unlisted ?? [], selfUnlisted: status.selfUnlisted ?? false }
   return {
     plan,
+    stateBeforeEdit: plan.state,
     peers: status?.peers ?? [],
     unnamed: status?.unnamed,
     known: { links: plan.links, by: 'its agent says', failures, ...unexpected },
@@ -57,8 +60,14 @@ export function withAgentSteps({ plan: own, roster }: ShownPlan, agent: RunningA
     [...agent.peers, ...running.connect, ...running.disconnect, ...running.hold].map(({ node }) => node),
   )
 
+  const removing = new Set([...running.disconnect, ...running.hold].map(({ node }) => node))
+  const linked = new Set(known.links)
+  // An agent before 0.4.0 does not say that it runs another config, in which a node is not leaving yet.
+  const isNews = (node: NodeName) =>
+    !decided.has(node) || elsewhere.has(node) || (linked.has(node) && !removing.has(node))
+
   function merge<Step extends { node: NodeName }>(theirs: readonly Step[], ours: readonly Step[]): Step[] {
-    const added = running.leave ? [] : ours.filter(({ node }) => !decided.has(node) || elsewhere.has(node))
+    const added = running.leave ? [] : ours.filter(({ node }) => isNews(node))
     return [...theirs.filter(({ node }) => !elsewhere.has(node)), ...added]
   }
 
@@ -80,7 +89,7 @@ export function withAgentSteps({ plan: own, roster }: ShownPlan, agent: RunningA
   const counted = new Set(theirs.map(({ node }) => node))
   // The agent has a step for a retired node, but does not report it as a peer.
   const isRetired = (node: NodeName) => agent.peers.length > 0 && decided.has(node) && !elsewhere.has(node)
-  const ours = peersOf(plan, new Set(known.links)).filter(({ node }) => !counted.has(node) && !isRetired(node))
+  const ours = peersOf(plan, linked).filter(({ node }) => !counted.has(node) && !isRetired(node))
   const peers = [...theirs, ...ours]
   // The agent may know the node at an address where this lookup could name none.
   const unnamed = roster.unnamed?.filter(

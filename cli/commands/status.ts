@@ -6,7 +6,13 @@ import type { RecentEvent } from '../../agent/run/events.ts'
 import { describeConnected, describeTopology } from '../../agent/state/formation.ts'
 import type { NotReadyCause } from '../../agent/state/ready.ts'
 import { describeLookup } from '../../agent/status/describe-source.ts'
-import { describeGroup, describeRemoval, describeUnexpectedNodes, mentions } from '../../agent/status/sentences.ts'
+import {
+  CONFIG_CHANGED,
+  describeGroup,
+  describeRemoval,
+  describeUnexpectedNodes,
+  mentions,
+} from '../../agent/status/sentences.ts'
 import {
   isInUnreachablePair,
   countConnected,
@@ -65,6 +71,7 @@ export function describeStatus(agent: AgentStatus): string[] {
     ...causes.flatMap(({ topology, message }) => (topology === undefined ? `  ${message}` : [])),
     ...(health.status !== 'true' && causes.length === 0 ? [`  ${health.message}`] : []),
     ...(paused ? ['paused: no connections change until you run rollcall resume'] : []),
+    ...(agent.configChanged ? [CONFIG_CHANGED] : []),
     '',
     ...(agent.error !== undefined && Object.keys(topologies).length > 0 ? [OUT_OF_DATE] : []),
     ...Object.entries(topologies).flatMap(([name, report]) => describeSources(name, report, agent)),

@@ -12,7 +12,7 @@ import { readState } from '../../agent/run/state-file.ts'
 import { describeTopology } from '../../agent/state/formation.ts'
 import { countConnected, rosterOf } from '../../agent/state/peers.ts'
 import { roleOf } from '../../agent/state/role.ts'
-import { describeRemoval, describeUnexpectedNodes } from '../../agent/status/sentences.ts'
+import { CONFIG_CHANGED, describeRemoval, describeUnexpectedNodes } from '../../agent/status/sentences.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import { isStaleSocket } from '../shared/running-agent.ts'
 import { attempt, type CheckContext, type CheckResult, failed, passed, warned, failedWith } from './check.ts'
@@ -40,6 +40,7 @@ export async function checkAgent(
     lacksControl && process.platform !== 'win32'
       ? warned(noControl, 'agent_without_control')
       : passed(`the agent (${version}) is running`),
+    ...(running.configChanged ? [warned(CONFIG_CHANGED, 'config_changed')] : []),
     ...missing.map((cause) =>
       failed(new RollcallError('not_ready', `${roleOf(running.controller).words.notReady}: ${cause}`)),
     ),

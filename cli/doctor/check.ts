@@ -54,3 +54,13 @@ export async function attempt(check: () => Promise<CheckResult | readonly CheckR
     return [failed(error)]
   }
 }
+
+/** Says when the running agent will connect a reachable node that no dial has failed for. */
+export function describeNextDial(node: NodeName, { configChanged, paused, peers, controller }: AgentStatus): string {
+  const agent = controller ? 'The controller' : 'The agent'
+  const isKnown = peers.some((peer) => peer.node === node)
+  if (configChanged && !isKnown) return `${agent} runs a config that does not list it. Run rollcall reload.`
+  if (paused) return `${agent} is paused. Run rollcall resume.`
+  if (isKnown) return `${agent} will connect it shortly.`
+  return `${agent}'s sources have not listed it yet. If that lasts, check that it has the same config and variables.`
+}

@@ -14,7 +14,7 @@ import { peersAt } from '../../agent/state/peers.ts'
 import { configuredGroups } from '../../agent/state/groups.ts'
 import { describeUnexpectedNodes } from '../../agent/status/sentences.ts'
 import { checkBoot } from './boot.ts'
-import { type CheckContext, type CheckResult, failed, passed, warned, failedWith } from './check.ts'
+import { type CheckContext, type CheckResult, describeNextDial, failed, passed, warned, failedWith } from './check.ts'
 import { describeClocks } from './clock.ts'
 import { checkRings } from './hash-rings.ts'
 import { type NodeView, viewNodes } from './node-views.ts'
@@ -72,10 +72,7 @@ export async function checkListedNodes(
     }
     if (running === undefined) return passed(`${accepts}: OTP ${view.release ?? 'unknown'}`)
     if (lastError === undefined) {
-      return warned(
-        `${node} is reachable, but not connected yet. The controller will connect it shortly.`,
-        'not_connected',
-      )
+      return warned(`${node} is reachable, but not connected yet. ${describeNextDial(node, running)}`, 'not_connected')
     }
     return failedWith(lastError, `${node} is reachable, but not connected`)
   }

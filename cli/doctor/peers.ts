@@ -7,7 +7,7 @@ import { isLongName } from '../../beam/name-kind.ts'
 import { epmdOf, nameKindMismatch } from '../../agent/distributions/erlang/diagnosis.ts'
 import { isMember } from '../../agent/state/members.ts'
 import { forEachNode, doctorIdentity, STEP_MS, describeReachable, type DialTarget } from './node.ts'
-import { type CheckContext, type CheckResult, passed, warned, failedWith } from './check.ts'
+import { type CheckContext, type CheckResult, describeNextDial, passed, warned, failedWith } from './check.ts'
 
 /**
  * Checks each peer that an agent would dial, and closes each connection right away. Connected peers are not dialled. `links` are the
@@ -67,8 +67,8 @@ async function checkPeer(
   const next =
     state === 'leaving'
       ? 'One of the two is leaving or is kept out of the cluster.'
-      : 'The agent will connect them shortly.'
-  const why = running === undefined ? 'Start rollcall agent to connect them.' : next
+      : running && describeNextDial(node, running)
+  const why = next ?? 'Start rollcall agent to connect them.'
   return warned(`${reached}, but is not connected to ${self}. ${why}`, 'not_connected')
 }
 

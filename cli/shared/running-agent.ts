@@ -66,7 +66,8 @@ export async function readReport<Report>(path: string, address: AgentLocation): 
 
 /** Reads the status of an agent of any version. */
 export async function readStatus(location: AgentLocation): Promise<AgentStatus> {
-  const status = await readReport<Omit<AgentStatus, 'health'> & Partial<AgentStatus>>('/v1/status', location)
+  const path = `/v1/status?config=${location.digest}`
+  const status = await readReport<Omit<AgentStatus, 'health'> & Partial<AgentStatus>>(path, location)
   return { ...status, health: status.health ?? healthOfOlder(status) }
 }
 
@@ -108,7 +109,7 @@ async function requireSuccess(
   if (response.statusCode === 200) return response
   const text = Buffer.concat(await response.toArray()).toString()
   const { code = 'agent_refused', detail = text } = (parseJson(text) ?? {}) as { code?: string; detail?: string }
-  const failure = `The agent on ${address} responded to ${path} with HTTP ${response.statusCode}.`
+  const failure = `The agent on ${address} responded to ${path.split('?')[0]} with HTTP ${response.statusCode}.`
   const advice = response.statusCode === 404 ? 'Restart the agent with this version of rollcall.' : detail
   throw new AnyCodeError(code, `${failure} ${advice}`)
 }

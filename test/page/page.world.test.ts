@@ -50,7 +50,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
   async function showAgent(view: StatusView, host = '127.0.0.1'): Promise<string> {
     const ended = new AbortController()
     servers.push(() => ended.abort())
-    const { url } = await serveHealth(`${host}:0`, { view, signal: ended.signal, token: TOKEN })
+    const { url } = await serveHealth(`${host}:0`, { view, signal: ended.signal, token: () => TOKEN })
     return url
   }
 

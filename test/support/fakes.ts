@@ -174,6 +174,7 @@ export function createFakeView(given: Partial<FakeView> = {}): FakeView {
     dialFailures: () => new Map(),
     bootCalls: () => undefined,
     hasListed: () => false,
+    isConfigChanged: () => false,
     confirm: async () => undefined,
     events: createEvents(createFakeLog),
     survey: createFakeSurvey({ at: 0, by: 'a@10.0.0.1', missingConnections: 0, nodes: [] }),

@@ -41,8 +41,6 @@ interface BootCallsOptions {
   readonly joins: Joins
   readonly marks: JoinedMarks
   readonly rules: BootRules
-  /** Whether the controller asks the nodes for their names. It may then be unable to resolve the hosts in those names. */
-  readonly discoversNames: boolean
   /** Called when `unlisted` has another node. */
   readonly onChange: () => void
 }
@@ -64,8 +62,8 @@ const HEAD_START_MS = 100
 const WAITS_FOR_MEMBERS = 'its connections to the members. Check the firewall between them'
 
 /** Creates the boot calls of one controller. */
-export function createBootCalls({ table, facts, clock, signal }: ClusterContext, options: BootCallsOptions) {
-  const { connections, joins, marks, rules, discoversNames, onChange } = options
+export function createBootCalls({ table, facts, settings, clock, signal }: ClusterContext, options: BootCallsOptions) {
+  const { connections, joins, marks, rules, onChange } = options
   const { views, records } = table
   /** When every source had first responded. */
   let respondedAt: number | undefined
@@ -142,9 +140,10 @@ export function createBootCalls({ table, facts, clock, signal }: ClusterContext,
   async function watch(call: BootCall): Promise<NodeHandle> {
     const { name, address } = call
     const listedAt = recordOf(call).address
+    // The controller may be unable to resolve the host in a name that it has discovered.
     // A pod keeps its host name when it moves. The caller's address can be that of a proxy, so the listed one is tried second.
     const dialsCaller =
-      discoversNames && address !== undefined && isIP(hostOf(name)) === 0 && rules.mayDial(name, address)
+      settings.discoversNames && address !== undefined && isIP(hostOf(name)) === 0 && rules.mayDial(name, address)
     // The first attempt may also be one that began before the node ran.
     return await connections
       .open(name, dialsCaller ? { host: address } : listedAt)

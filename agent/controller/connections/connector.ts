@@ -17,6 +17,7 @@ import type { Clock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
 import { reachOf } from '../../state/reach.ts'
+import type { ControllerSettings } from '../../distributions/driver.ts'
 import { isCausedByBalancer } from '../../distributions/erlang/balancer.ts'
 import { epmdOf } from '../../distributions/erlang/diagnosis.ts'
 import type { Identity } from '../../distributions/erlang/identity.ts'
@@ -46,8 +47,8 @@ export interface Connector {
 interface ConnectorOptions extends SocketSeam {
   readonly identity: Identity
   readonly cookies: Cookies
-  /** Whether the controller asks the nodes for their names and ports. A node that restarts may then have a different port or name. */
-  readonly discoversNames: boolean
+  /** With `discoversNames`, a node that restarts may have a different port or name. */
+  readonly settings: Pick<ControllerSettings, 'discoversNames'>
   readonly log: Log
   readonly clock: Clock
   readonly env: Readonly<Record<string, string | undefined>>
@@ -68,7 +69,7 @@ const ATTEMPTS_PER_SECOND_NAME = 3
 /** Creates the connector of one controller. */
 export function createConnector(
   config: BeamConfig,
-  { identity, cookies, discoversNames, log, clock, env, openSocket }: ConnectorOptions,
+  { identity, cookies, settings, log, clock, env, openSocket }: ConnectorOptions,
 ): Connector {
   const epmd = { port: epmdOf(config, env).port }
   const transport = { tls: config.tls, epmd, openSocket: withKeepalive(openSocket), challenges: cookies.challenges }
@@ -102,7 +103,7 @@ export function createConnector(
         return { connection: await identity.redial(node, handshake?.self, options), cookie }
       })
     } catch (error) {
-      if (!discoversNames) throw error
+      if (!settings.discoversNames) throw error
       const isOtherNode = await hasReachedOtherNode(error, node, target)
       if (!(isOtherNode || isKnownStopped(error))) throw error
       if (target.port !== config.port) return await dial(record, { ...target, port: config.port })
@@ -118,7 +119,7 @@ export function createConnector(
     const { signal, stepTimeoutMs } = options
     const limits = { signal, ...(stepTimeoutMs !== undefined && { stepTimeoutMs }) }
     const { host = hostOf(node), port = config.port } = address ?? {}
-    const usesEpmd = (discoversNames ? config.port : port) === undefined
+    const usesEpmd = (settings.discoversNames ? config.port : port) === undefined
     const isRegistered = async () => usesEpmd && (await portOf(node, host).then(Boolean, () => false))
     const { connection, cookie } = await dial(record, { ...limits, host, port }).catch(async (error: unknown) => {
       const { code, message } = describeError(error)

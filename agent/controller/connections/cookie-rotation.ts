@@ -18,7 +18,7 @@ export async function followRotation(context: ClusterContext, connections: Hidde
   for (await clock.sleep(POLL_MS, signal); !signal.aborted; await clock.sleep(POLL_MS, signal)) {
     if (cookies.reload((cookie) => isCookieInUse(cookie, table.records))) {
       connections.retryRejected()
-      table.noteNewCookie()
+      table.noteNewRules()
     }
     void refreshCookies(context)
   }

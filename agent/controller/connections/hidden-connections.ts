@@ -26,10 +26,6 @@ export type HiddenConnections = ReturnType<typeof createHiddenConnections>
 
 interface HiddenConnectionOptions {
   readonly connector: Connector
-  /** The topology's `maxWait`. */
-  readonly maxWaitMs: number
-  /** Whether the controller asks the nodes for their names. The connector then finds a node's new port by itself. */
-  readonly discoversNames: boolean
   /** Called when a handshake shows that a node has restarted. */
   readonly onRestart: (node: NodeName) => void
 }
@@ -43,8 +39,8 @@ const OPEN_TIMEOUT_MS = 60_000
 
 /** Creates the hidden connections for the records of a table, and redials them until the controller closes. */
 export function createHiddenConnections(context: ClusterContext, options: HiddenConnectionOptions) {
-  const { table, cookies, clock, signal } = context
-  const { connector, maxWaitMs, discoversNames, onRestart } = options
+  const { table, cookies, settings, clock, signal } = context
+  const { connector, onRestart } = options
   const { records, views } = table
 
   async function redialWhenDue(): Promise<void> {
@@ -149,6 +145,7 @@ export function createHiddenConnections(context: ClusterContext, options: Hidden
     // A host that replies again, or a refusing node that stops, is about to start a node.
     const isRestarting = failure.reach === 'stopped' && record.failure?.reach !== 'stopped'
     const downSince = isRestarting ? clock.now() : since
+    const { maxWaitMs } = settings
     const outage = { downForMs: clock.now() - downSince, nodesDown: records.size - views.size, maxWaitMs }
     table.noteWaiting(record, redialWaitMs(failure, outage), downSince)
     table.noteFailure(record, failure)
@@ -166,7 +163,8 @@ export function createHiddenConnections(context: ClusterContext, options: Hidden
     const { link, address: before } = record
     if (isSameAddress(before, address)) return
     table.update(record, { address })
-    const isFindingPort = discoversNames && link.phase === 'dialling' && before?.host === address?.host
+    // With `discoversNames`, the connector finds a node's new port by itself.
+    const isFindingPort = settings.discoversNames && link.phase === 'dialling' && before?.host === address?.host
     if (!isFindingPort) dialAgain(record)
   }
 
@@ -176,7 +174,7 @@ export function createHiddenConnections(context: ClusterContext, options: Hidden
     if (creation !== handshake.creation) onRestart(record.node)
     table.noteHandshake(record, handshake)
     cookies.noteAccepted(handshake.cookie, (cookie) => isCookieInUse(cookie, records))
-    if (cookies.all().length > 1) table.noteNewCookie()
+    if (cookies.all().length > 1) table.noteNewRules()
   }
 
   void redialWhenDue()

@@ -19,10 +19,10 @@ const MAX_PROBES = 8
 // Each address takes one of the member's sockets, and a wrong source can list thousands.
 const MAX_ADDRESSES = 32
 
-/** Creates the `relayScan` of a controller. With `isSplit`, each basename is a cluster of its own. */
+/** Creates the `relayScan` of a controller. */
 export function createRelayScan(
-  { table, clock, signal }: ClusterContext,
-  { usesEpmd, isSplit }: { usesEpmd: boolean; isSplit: boolean },
+  { table, settings, clock, signal }: ClusterContext,
+  { usesEpmd }: { usesEpmd: boolean },
 ): ClusterDriver['relayScan'] {
   function probe(relay: NodeHandle, node: NodeName): Promise<FailedStep | undefined> {
     const peer = { node, rules: { hasAllowList: false } }
@@ -40,7 +40,7 @@ export function createRelayScan(
     const registered = usesEpmd ? await handle.listRegistered(host, signal).catch(() => []) : []
     const candidates = (usesEpmd ? registered : [...known])
       // A new basename would have to prove the cookie to the controller.
-      .filter((basename) => isWanted(basename) && (known.has(basename) || !isSplit))
+      .filter((basename) => isWanted(basename) && (known.has(basename) || !settings.isSplit))
       .map((basename) => `${basename}@${host}`)
       .filter(isErlangName)
       .slice(0, MAX_PROBES)

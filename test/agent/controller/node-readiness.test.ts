@@ -14,7 +14,7 @@ function confirmAlone({ reach, joinedAt, minPeers }) {
   const group = { records, views: new Map([[NODE, handle]]) }
   const table = { ...group, groupOf: () => group, isInMesh: (node) => node === NODE }
   const facts = () => ({ ...table, planned: { listed: new Set([NODE, PEER]) }, hasLeaveNotice: () => false })
-  return createConnectedNodes({ table, facts }, { minPeers }).confirm(NODE)
+  return createConnectedNodes({ table, facts, settings: { minPeers } }, {}).confirm(NODE)
 }
 
 for (const reach of ['silent', 'refuses']) {

@@ -20,7 +20,7 @@ for (const [type, whileOpening] of [
     }
     const seams = { clock: createManualClock(), signal: ending.signal }
     const table = createNodeTable({ ...seams, rules: { isSplit: false, cookies: () => ['one'] }, onChange() {} })
-    const connections = createHiddenConnections({ ...seams, table }, { connector, maxWaitMs: 10_000 })
+    const connections = createHiddenConnections({ ...seams, table, settings: { maxWaitMs: 10_000 } }, { connector })
     const opening = connections.open(B)
     await connections.open(A)
     assert.deepEqual([...table.groupOf(A).mesh()], whileOpening)

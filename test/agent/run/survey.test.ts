@@ -53,7 +53,7 @@ function setUp(
   const facts = { self, role: roleOf(isController), plan: () => decided, links: mesh.links }
   const survey = createSurvey({
     driver: driverOf(distribution, roleOf(isController)),
-    topologies: Object.keys(topologies),
+    topologies: () => Object.keys(topologies),
     clock,
     signal,
     log: createFakeLog(),
@@ -178,7 +178,7 @@ test('without a way to ask other nodes there is an error, and no report', async 
   const clock = createManualClock()
   const survey = createSurvey({
     driver: driverOf(distribution, NODE_ROLE),
-    topologies: ['web'],
+    topologies: () => ['web'],
     clock,
     signal,
     log: createFakeLog(),

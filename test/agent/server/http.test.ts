@@ -31,7 +31,7 @@ async function setUp(
   t.after(() => ended.abort())
   const known = planOf()
   const view = createFakeView({ plan: () => known, links: new Set([D, B]), ...given })
-  const { url, closed } = await serveHealth(`${host}:0`, { view, signal: ended.signal, token })
+  const { url, closed } = await serveHealth(`${host}:0`, { view, signal: ended.signal, token: () => token })
   return { url, closed, ended }
 }
 

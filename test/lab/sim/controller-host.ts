@@ -58,7 +58,7 @@ export function hostController(
     known,
     cookies,
     bootRules,
-    naming: isSplit ? { isSplit } : undefined,
+    settings: isSplit ? { discoversNames: true, isSplit } : {},
     connector: connectorOf(agent, options),
     async listenForBootCalls({ hold }) {
       host.hold = hold

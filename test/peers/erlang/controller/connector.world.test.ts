@@ -25,7 +25,7 @@ async function connect(t: TestContext, { name, discoversNames }: { name: string;
   const config = { mode: 'controller', cookie: 'seam', epmd: { port: epmd.port } } as const
   const log = createMemoryLog()
   const parts = { identity: createIdentity(['rollcall@seam']), cookies: createCookies(config, log), log, clock }
-  const connector = createConnector(config, { ...parts, discoversNames, env: {}, openSocket })
+  const connector = createConnector(config, { ...parts, settings: { discoversNames }, env: {}, openSocket })
   const listeners = { onHandshake() {}, onGivenUp() {}, onChange() {}, onHeartbeat() {}, onEnd() {} }
   const watch = (node: string) =>
     connector.watch({ node, address: { host: '127.0.0.1' } }, { signal: t.signal, ...listeners })
@@ -63,6 +63,7 @@ test('a node that keeps rejecting the cookie gets four handshakes in three dials
   const log = createMemoryLog()
   const identity = createIdentity(['remsh-rollcall@seam', 'rollcall@seam'])
   const connector = createConnector(config, {
+    settings: { discoversNames: false },
     identity,
     cookies: createCookies(config, log),
     log,

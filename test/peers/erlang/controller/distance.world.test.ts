@@ -45,7 +45,7 @@ async function startCluster(t: TestContext, size: number, { openSocket = openTcp
   const real = createConnector(config, {
     ...parts,
     identity: createIdentity([SELF]),
-    discoversNames: false,
+    settings: { discoversNames: false },
     openSocket,
   })
   const controller = createController(config, { ...parts, self: SELF, connector: wrap(real) })

@@ -1,0 +1,90 @@
+// Opens all sources of a config, at the start of an agent and at each reload. None is queried here.
+import { type Config, controllerOf } from '../../core/config/config.ts'
+import type { HealthReport } from '../../core/health/report.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { State } from '../../core/plan/state.ts'
+import type { SocketSeam } from '../../beam/open-socket.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import { VERSION } from '../../runtime/version.ts'
+import { ownNode } from '../config/node-name.ts'
+import type { Cookies } from '../controller/cookies.ts'
+import type { ClusterDriver, Driver, NodeDriver } from '../distributions/driver.ts'
+import { type OpenSource, type OpenSourceOptions, openSource } from '../plugins/open.ts'
+import { healthReportOf } from '../state/health-report.ts'
+import { isMember } from '../state/members.ts'
+import type { Snapshot } from '../state/snapshot.ts'
+import type { AgentState } from '../state/state.ts'
+import type { ControllerParts } from './controller-parts.ts'
+import type { Events } from './events.ts'
+
+/** The sources of one config and, at a controller, what they share with the driver. */
+export interface ConfiguredSources {
+  readonly sources: readonly OpenSource[]
+  readonly controller: ControllerParts | undefined
+}
+
+interface SourcesOptions extends SocketSeam {
+  readonly self: NodeName
+  readonly state: Readonly<AgentState>
+  readonly snapshot: () => Snapshot
+  readonly clock: Clock
+  readonly events: Events
+  readonly load: OpenSourceOptions['load']
+  /** A source needs the driver only when it is queried, and the driver is open by then. */
+  readonly driver: () => Driver | undefined
+  /** What the sources have listed so far. */
+  readonly planState: State | undefined
+  /** Those of a controller that is already running. */
+  readonly cookies: Cookies | undefined
+}
+
+/** Throws `config` if a source cannot be loaded, or refuses its options. */
+export async function openSources(config: Config, options: SourcesOptions): Promise<ConfiguredSources> {
+  const { self, state, snapshot, clock, events, load, driver, planState, cookies, openSocket } = options
+
+  function reportOn(topology: string): HealthReport | undefined {
+    const counts = healthReportOf(topology, { snapshot: snapshot(), state, config })
+    return counts && { version: VERSION, ...counts }
+  }
+
+  const beam = controllerOf(config)
+  const controller =
+    beam &&
+    (await import('./controller-parts.ts')).openControllerParts(config, {
+      beam,
+      self,
+      cookies,
+      log: events.logFor(),
+      state: planState,
+      creationOf: (node) => ofCluster(driver())?.creationOf(node),
+      relayScan: async (host, isWanted) => await ofCluster(driver())?.relayScan(host, isWanted),
+      isKnown: (node) => isMember(state.planState, node),
+      openSocket,
+    })
+  const open = controller?.openSource ?? openSource
+  const opening = Object.entries(config.topologies).flatMap(([topology, { sources, intervalMs, followsTtl }]) =>
+    sources.map((source) =>
+      open(source, {
+        topology,
+        intervalMs,
+        followsTtl,
+        self: ownNode(config, self),
+        address: () => ofNode(driver())?.address(),
+        incarnation: async () => (await driver()?.report())?.incarnation,
+        report: () => reportOn(topology),
+        clock,
+        log: events.logFor({ topology }),
+        ...(load && { load }),
+      }),
+    ),
+  )
+  return { sources: await Promise.all(opening), controller }
+}
+
+function ofCluster(driver: Driver | undefined): ClusterDriver | undefined {
+  return driver?.kind === 'cluster' ? driver : undefined
+}
+
+function ofNode(driver: Driver | undefined): NodeDriver | undefined {
+  return driver?.kind === 'node' ? driver : undefined
+}
