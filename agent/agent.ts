@@ -7,6 +7,7 @@
 import { type Config, controllerOf } from '../core/config/config.ts'
 import { describeError, RollcallError } from '../core/common/error.ts'
 import { joinMessages } from '../core/common/excerpt.ts'
+import { emptyState } from '../core/plan/state.ts'
 import { withCookieOrigin } from './config/cookie-origin.ts'
 import { CONTROLLER_STAYS } from './config/node-name.ts'
 import { securityWarningsOf } from './config/security-warnings.ts'
@@ -19,6 +20,7 @@ import { type SourceWatches, watchSources } from './run/watch.ts'
 import type { Discovery } from './run/discover.ts'
 import type { AgentResources } from './run/resources.ts'
 import type { AgentSeams, HostSeams } from './seams.ts'
+import type { CommandResult } from './server/control-client.ts'
 import { openControlSocket, openHealthServer } from './server/open.ts'
 import type { AgentPlan } from './state/agent-plan.ts'
 import { canDecide, mayDial, refusalOf } from './state/boot-rules.ts'
@@ -91,8 +93,6 @@ export function assembleAgent(config: Config, seams: HostSeams): AssembledAgent 
   const { view, running, role, log, events, tasks, open } = loop
   const { runner, signal } = running
   const { state, post, snapshot } = runner
-  const pause = () => post({ type: 'pause' })
-  const resume = () => post({ type: 'resume' })
   const stop = () => loop.stop(watches && leaveOnExit)
   let started: Promise<void> | undefined
   /** Set once the agent has started as a daemon. */
@@ -104,6 +104,8 @@ export function assembleAgent(config: Config, seams: HostSeams): AssembledAgent 
     try {
       // The control socket comes first: a second agent must stop before it touches the node.
       const serving = { view, signal, log, emit: events.emit }
+      const pause = () => setPaused('pause')
+      const resume = () => setPaused('resume')
       const controls = { leave, discover: loop.discover, pause, resume, reload }
       const control = await openControlSocket(config, { ...serving, controls })
       if (control !== undefined) tasks.push(control.closed)
@@ -125,6 +127,21 @@ export function assembleAgent(config: Config, seams: HostSeams): AssembledAgent 
       await stop()
       throw error
     }
+  }
+
+  async function setPaused(type: 'pause' | 'resume'): Promise<CommandResult> {
+    // A pause applies at once. A resume must come after the pause in the state file.
+    if (type === 'resume') await open()
+    post({ type })
+    await open()
+    if (await savePause(type === 'pause')) return {}
+    return { warning: `Cannot write ${config.agent.state}, so a restart undoes this ${type}. See the agent's log.` }
+  }
+
+  /** Resolves with false if there is a state file, and it could not be written. */
+  async function savePause(isPaused: boolean): Promise<boolean> {
+    const planState = state.planState ?? emptyState(state.self, running.clock.now())
+    return (await loop.resources()?.writer?.savePause(isPaused, planState)) ?? true
   }
 
   async function reload(): Promise<{ file: string }> {
@@ -170,8 +187,12 @@ export function assembleAgent(config: Config, seams: HostSeams): AssembledAgent 
     },
     plan: () => snapshot().plan,
     missing: () => snapshot().causes.map(describeCause),
-    pause,
-    resume,
+    // A program may pause before it stops, and not resume at its next start. So only an operator's pause is stored.
+    pause: () => post({ type: 'pause' }),
+    resume() {
+      post({ type: 'resume' })
+      void savePause(false)
+    },
     leave,
     stop,
   }

@@ -17,6 +17,7 @@ import { createSurvey, type Survey } from './run/survey.ts'
 import { watchConnections } from './run/watch.ts'
 import type { HostSeams } from './seams.ts'
 import type { Role } from './state/role.ts'
+import type { AgentState } from './state/state.ts'
 import type { StatusView } from './status/view.ts'
 
 /** The part of an agent that a single round needs. It is apart from the daemon, so that the bundle of a scheduled host has no servers. */
@@ -30,6 +31,8 @@ export interface AgentLoop {
   readonly tasks: Promise<void>[]
   /** The config in force. */
   readonly config: () => Config
+  /** Undefined until they are open. */
+  readonly resources: () => AgentResources | undefined
   /** Goes on with another config, and with the resources that were opened for it. */
   readonly replace: (config: Config, resources: AgentResources) => void
   /** Opens the resources and starts the rounds, at the first call only. Resolves with the current resources. */
@@ -100,8 +103,10 @@ export function assembleLoop(initial: Config, seams: HostSeams): AgentLoop {
   }
 
   async function discoverNow({ timeoutMs = DISCOVER_TIMEOUT_MS } = {}): Promise<Discovery> {
-    if (state.isPaused) throw new RollcallError('paused', 'The agent is paused. Run rollcall resume first.')
+    requireResumed(state)
     const { sources } = await open()
+    // The state file may have a pause too.
+    requireResumed(state)
     return await discover(sources, { ...running, timeoutMs })
   }
 
@@ -121,5 +126,23 @@ export function assembleLoop(initial: Config, seams: HostSeams): AgentLoop {
 
   const stop: typeof shutDown = (prepare) => (stopped ??= shutDown(prepare))
 
-  return { view, running, role, log, events, tasks, config: () => config, replace, open, discover: discoverNow, stop }
+  return {
+    view,
+    running,
+    role,
+    log,
+    events,
+    tasks,
+    config: () => config,
+    resources: () => resources,
+    replace,
+    open,
+    discover: discoverNow,
+    stop,
+  }
+}
+
+/** Throws `paused` if the agent is, for a command that would change connections. */
+export function requireResumed({ isPaused }: Readonly<AgentState>): void {
+  if (isPaused) throw new RollcallError('paused', 'The agent is paused. Run rollcall resume first.')
 }

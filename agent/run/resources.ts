@@ -38,6 +38,7 @@ export interface AgentResources {
   /** The state of an earlier run, and the writer of this one's. Undefined without a state file. */
   readonly saved: State | undefined
   readonly deferred: readonly DeferredWarning[] | undefined
+  readonly wasPaused: boolean
   readonly writer: StateWriter | undefined
 }
 
@@ -78,7 +79,7 @@ export async function openResources(
   const file = config.agent.state
   // Import it only if there is a state file: it needs node:fs/promises, which costs each agent 1 MB of memory.
   const stateFile = file === undefined ? undefined : { file, ...(await import('./state-file.ts')) }
-  const { saved, deferred } = (await stateFile?.readStateFile(stateFile.file, log)) ?? {}
+  const { saved, deferred, isPaused: wasPaused = false } = (await stateFile?.readStateFile(stateFile.file, log)) ?? {}
   const { loadSource: load, openSocket } = seams
   const shared = { self, state, snapshot, clock, events, load, openSocket, driver: () => opened }
   const { sources, controller } = await openSources(config, { ...shared, planState: saved, cookies: undefined })
@@ -98,7 +99,8 @@ export async function openResources(
     saved:
       saved && stateFile?.ageState(stateFile.withoutDials(saved), { now: clock.now(), topologies: config.topologies }),
     deferred,
-    writer: stateFile?.createStateWriter(stateFile.file, { signal, clock, log }),
+    wasPaused,
+    writer: stateFile?.createStateWriter(stateFile.file, { signal, clock, log, wasPaused }),
   }
 }
 

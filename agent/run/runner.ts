@@ -180,7 +180,7 @@ export function createRunner(initial: Config, { clock, signal, events, ...settin
           onVerdict,
         })
       }
-      post({ type: 'start', self, saved: opened.saved, deferred: opened.deferred })
+      post({ type: 'start', self, saved: opened.saved, deferred: opened.deferred, wasPaused: opened.wasPaused })
     },
 
     replace(next, opened) {

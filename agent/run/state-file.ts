@@ -1,5 +1,5 @@
-// The file `agent.state`, which carries the state of `plan()` across restarts and between the runs of a cron job. It is only a cache: without it, an
-// agent starts again from its sources.
+// The file `agent.state`, which carries the state of `plan()` and an operator's pause across restarts and between the
+// runs of a cron job. Without it, an agent starts again from its sources.
 import { open, readFile, rename, stat, unlink } from 'node:fs/promises'
 import * as z from 'zod/mini'
 import { describeError, RollcallError } from '../../core/common/error.ts'
@@ -13,8 +13,15 @@ import type { Clock } from '../../runtime/clock.ts'
 import { emitEvent } from '../../runtime/emit-event.ts'
 import type { DeferredWarning } from '../state/inputs.ts'
 
-/** The contents of the file. Older versions ignore the warnings. */
-type StoredState = State & { readonly deferredWarnings?: readonly DeferredWarning[] }
+/** The contents of the file. Older versions ignore the warnings and the pause. */
+type StoredState = State & { readonly deferredWarnings?: readonly DeferredWarning[]; readonly paused?: true }
+
+/** What an earlier run has left. */
+export interface StateFileContents {
+  readonly saved?: State | undefined
+  readonly deferred?: DeferredWarning[] | undefined
+  readonly isPaused?: boolean
+}
 
 const field = z.optional(z.string())
 const warningSchema = z.object({
@@ -29,6 +36,8 @@ const deferredSchema = z.object({
   deferredWarnings: z.array(z.object({ warning: warningSchema, since: z.optional(z.number()) })),
 })
 
+const pausedSchema = z.object({ paused: z.literal(true) })
+
 // The state of 50,000 nodes has about 20 MB. A larger file is something else, and the first write would replace it.
 const MAX_BYTES = 64 * 1024 * 1024
 
@@ -40,18 +49,16 @@ export async function readState(file: string, log: Log): Promise<State | undefin
   return (await readStateFile(file, log)).saved
 }
 
-/** As {@link readState}, with the warnings that the earlier run has deferred. */
-export async function readStateFile(
-  file: string,
-  log: Log,
-): Promise<{ saved?: State | undefined; deferred?: DeferredWarning[] | undefined }> {
+/** As {@link readState}, with the warnings that the earlier run has deferred, and its pause. */
+export async function readStateFile(file: string, log: Log): Promise<StateFileContents> {
   const text = await readText(file)
   if (text === undefined) return {}
   const stored = parseJson(text)
   const state = parseState(stored)
   if (state === undefined)
     emitEvent(log, { type: 'state_discarded', file }, 'state file is not valid, starting without it')
-  return { saved: state, deferred: deferredSchema.safeParse(stored).data?.deferredWarnings }
+  const deferred = deferredSchema.safeParse(stored).data?.deferredWarnings
+  return { saved: state, deferred, isPaused: pausedSchema.safeParse(stored).success }
 }
 
 /**
@@ -128,6 +135,8 @@ export async function writeState(file: string, state: StoredState): Promise<void
 export interface StateWriter {
   /** Writes this state soon, unless a later call replaces it. */
   offer(state: State, deferred?: readonly DeferredWarning[]): void
+  /** Writes whether the agent is paused, with this state. Resolves with false if the write has failed. */
+  savePause(isPaused: boolean, state: State): Promise<boolean>
   /** Writes the last offered state now, if it is not written yet. */
   flush(): Promise<void>
 }
@@ -137,18 +146,26 @@ const PERIOD_MS = 1_000
 /** Creates the writer of one file. The first failed write is the event `state_not_written`, and the next successful one is `state_written`. */
 export function createStateWriter(
   file: string,
-  { signal, clock, log }: { signal: AbortSignal; clock: Clock; log: Log },
+  { signal, clock, log, wasPaused = false }: { signal: AbortSignal; clock: Clock; log: Log; wasPaused?: boolean },
 ): StateWriter {
   let offered: StoredState | undefined
   let writing: Promise<void> | undefined
+  let lastWrite = Promise.resolve()
+  let isPaused = wasPaused
   let failing = false
 
-  async function write(): Promise<void> {
+  /** Writes one at a time, so that an older state cannot replace a newer one. */
+  function write(): Promise<void> {
+    lastWrite = lastWrite.then(writeOffered)
+    return lastWrite
+  }
+
+  async function writeOffered(): Promise<void> {
     const state = offered
     offered = undefined
     if (state === undefined) return
     try {
-      await writeState(file, state)
+      await writeState(file, isPaused ? { ...state, paused: true } : state)
       if (failing) emitEvent(log, { type: 'state_written', file }, 'state file can be written again')
       failing = false
     } catch (error) {
@@ -171,6 +188,13 @@ export function createStateWriter(
       const deferredWarnings = deferred.map(({ warning, since }) => ({ warning, since }))
       offered = deferred.length === 0 ? state : { ...state, deferredWarnings }
       writing ??= writeWhileOffered()
+    },
+    async savePause(next, state) {
+      if (next === isPaused && !failing) return true
+      isPaused = next
+      offered ??= state
+      await write()
+      return !failing
     },
     async flush() {
       await writing

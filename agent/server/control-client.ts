@@ -6,6 +6,12 @@ import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 /** What a running agent does on request. */
 export type ControlCommand = 'leave' | 'discover' | 'pause' | 'resume' | 'reload'
 
+/** The result of a command that has succeeded. */
+export interface CommandResult {
+  /** What the operator should know all the same. */
+  readonly warning?: string | undefined
+}
+
 interface Problem {
   readonly code?: string
   readonly detail?: string

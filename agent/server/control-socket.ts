@@ -6,7 +6,7 @@ import { dirname } from 'node:path'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import { closeWith, createHttpServer, type AgentResponse, json, problem } from './respond.ts'
-import { addressOf, type ControlCommand, isAgentListening } from './control-client.ts'
+import { addressOf, type CommandResult, type ControlCommand, isAgentListening } from './control-client.ts'
 import type { Discovery } from '../run/discover.ts'
 import type { ReportHandler } from './reports.ts'
 
@@ -14,8 +14,8 @@ import type { ReportHandler } from './reports.ts'
 export interface Controls extends Record<ControlCommand, () => unknown> {
   leave: () => Promise<void>
   discover: () => Promise<Discovery>
-  pause: () => void
-  resume: () => void
+  pause: () => Promise<CommandResult>
+  resume: () => Promise<CommandResult>
   reload: () => Promise<{ file: string }>
 }
 

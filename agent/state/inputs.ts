@@ -18,6 +18,7 @@ export type AgentInput =
       readonly self: NodeName
       readonly saved?: State | undefined
       readonly deferred?: readonly DeferredWarning[] | undefined
+      readonly wasPaused?: boolean
     }
   // A single run ends, and has no state file in which a warning could wait.
   | { readonly type: 'flush_warnings' }

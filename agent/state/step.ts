@@ -44,6 +44,7 @@ function handle(state: AgentState, input: AgentInput, turn: Turn): void {
       state.self = input.self
       state.planState = input.saved
       restoreWarnings(state, input.deferred)
+      if (input.wasPaused) restorePause(state, turn)
       skipBackoff(state)
       return resetFormed(state, turn)
     case 'flush_warnings':
@@ -121,6 +122,12 @@ function startDueJobs(state: AgentState, turn: Turn): void {
   const due = new Set(jobs.flatMap(({ job, at }) => (at <= dueBy ? job : [])))
   if (due.has('round')) startRound(state, turn)
   if (due.has('disconnect_again')) disconnectAgain(state, turn)
+}
+
+function restorePause(state: AgentState, turn: Turn): void {
+  state.isPaused = true
+  const message = 'agent is still paused from before its restart: no connects or disconnects until rollcall resume'
+  emit(turn, { type: 'paused', message })
 }
 
 function setPaused(state: AgentState, isPaused: boolean, turn: Turn): void {

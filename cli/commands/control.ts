@@ -1,16 +1,26 @@
 // The commands that are sent to the running agent over its control socket.
+import { writeFile } from 'node:fs/promises'
+import type { Config } from '../../core/config/config.ts'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 import { joinMessages } from '../../core/common/excerpt.ts'
-import { type ControlCommand, sendCommand } from '../../agent/server/control-client.ts'
+import {
+  type CommandResult,
+  type ControlCommand,
+  isAgentListening,
+  sendCommand,
+} from '../../agent/server/control-client.ts'
 import type { Discovery } from '../../agent/run/discover.ts'
+import { createLog } from '../../agent/run/log.ts'
+import { readStateFile } from '../../agent/run/state-file.ts'
 import { findControl } from '../shared/find-control.ts'
 import type { CommonOptions } from '../shared/load-config.ts'
 import { locateAgent } from '../shared/locate-agent.ts'
-import { printJson, printLines } from '../shared/print.ts'
+import { printJson, printLines, printWarning } from '../shared/print.ts'
+import { type AgentLocation, localAddress } from '../shared/running-agent.ts'
 
 /** Makes the running agent query its sources now, and dial the peers that are due. Prints the connections and the failures. Returns 1 if anything failed. */
 export async function discover(options: CommonOptions): Promise<number> {
-  const { connected, errors } = (await sendToAgent(options, 'discover')) as Discovery
+  const { connected, errors } = (await sendToAgent(await locateAgent(options), 'discover')) as Discovery
   if (options.json) printJson({ connected, errors })
   else printLines(describeDiscovery({ connected, errors }))
   return errors.length === 0 ? 0 : 1
@@ -28,20 +38,36 @@ export function describeDiscovery({ connected, errors }: Discovery): string[] {
 
 /** Stops the running agent from changing connections until {@link resume}. It keeps querying its sources. */
 export async function pause(options: CommonOptions): Promise<number> {
-  await sendToAgent(options, 'pause')
+  const location = await locateAgent(options)
+  printWarning(await sendToAgent(location, 'pause'))
+  if (location.config.agent.state === undefined) {
+    printWarning({ warning: 'A restart of the agent ends this pause. Set agent.state to keep it.' })
+  }
   return 0
 }
 
-/** Resumes a paused agent. */
+/** Resumes a paused agent. If none is running, it ends the pause in the state file, which also stops `once`. */
 export async function resume(options: CommonOptions): Promise<number> {
-  await sendToAgent(options, 'resume')
+  const location = await locateAgent(options)
+  printWarning(await sendToAgent(location, 'resume', { otherwise: () => resumeStored(location.config.agent) }))
   return 0
+}
+
+async function resumeStored({ state: file, listen }: Config['agent']): Promise<CommandResult | undefined> {
+  if (file === undefined) return undefined
+  // An agent without a control socket would stay paused.
+  if (listen !== undefined && (await isAgentListening(localAddress(listen)))) return undefined
+  const { saved, isPaused } = await readStateFile(file, createLog('silent'))
+  if (saved === undefined || !isPaused) return undefined
+  // In place, so that the file keeps its owner when root runs this.
+  await writeFile(file, `${JSON.stringify(saved)}\n`)
+  return { warning: `No agent is running. The pause in ${file} has ended.` }
 }
 
 /** Makes the running agent read its config file again. If the agent refuses it, the previous config stays in force. */
 export async function reload(options: CommonOptions): Promise<number> {
   try {
-    const { file } = (await sendToAgent(options, 'reload')) as { file: string }
+    const { file } = (await sendToAgent(await locateAgent(options), 'reload')) as { file: string }
     printLines([`Reloaded ${file}.`])
     return 0
   } catch (error) {
@@ -54,10 +80,14 @@ export async function reload(options: CommonOptions): Promise<number> {
   }
 }
 
-async function sendToAgent(options: CommonOptions, name: ControlCommand): Promise<unknown> {
-  const { config } = await locateAgent(options)
-  const control = findControl(config, options.config)
-  const response = control && (await sendCommand(control, name))
+/** `otherwise` runs if no agent is listening. Unless it has a result, this throws `agent_unreachable`. */
+async function sendToAgent(
+  { config, file }: AgentLocation,
+  name: ControlCommand,
+  { otherwise }: { otherwise?: () => Promise<unknown> } = {},
+): Promise<unknown> {
+  const control = findControl(config, file)
+  const response = (control && (await sendCommand(control, name))) ?? (await otherwise?.())
   if (response !== undefined) return response
   const message = `Cannot send ${name}: no agent is listening on ${control ?? 'a control socket'}. Start rollcall agent as this user with this config. If an older version is running, restart it with this one.`
   throw new RollcallError('agent_unreachable', message)

@@ -4,13 +4,18 @@ import { type Config, isController } from '../../core/config/config.ts'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { plan as decide } from '../../core/plan/plan.ts'
-import type { State } from '../../core/plan/state.ts'
 import type { Log } from '../../runtime/log.ts'
 import { unnamedIn } from '../../agent/state/facts.ts'
 import { configuredGroups } from '../../agent/state/groups.ts'
 import { roleOf } from '../../agent/state/role.ts'
 import { snapshotOf } from '../../agent/state/snapshot.ts'
-import { ageState, readState, withoutDials, writeState } from '../../agent/run/state-file.ts'
+import {
+  ageState,
+  readStateFile,
+  type StateFileContents,
+  withoutDials,
+  writeState,
+} from '../../agent/run/state-file.ts'
 import { queryTopologies } from '../shared/query-sources.ts'
 import { describePlan } from './describe-plan.ts'
 import { queryNodes, type KnownLinks } from './known-links.ts'
@@ -36,14 +41,14 @@ export async function plan(options: PlanOptions, topology?: string): Promise<num
     const reason = 'The state file covers all topologies, so leave out the topology name.'
     throw new RollcallError('usage', `Cannot use --state with only the topology ${topology}. ${reason}`)
   }
-  const ownState = options.state === undefined ? undefined : await readState(options.state, log)
+  const ownState = options.state === undefined ? undefined : await readStateFile(options.state, log)
   const topologies = await queryTopologies(selected, { config, log })
   const agent = assumed === undefined ? await queryAgent({ config, file: options.config, digest }) : undefined
   // With --connected or --state, the user says where the plan starts.
   const usesHistory = assumed === undefined && options.state === undefined
   const agentState = usesHistory && agent === undefined ? await readAgentState(config, log) : undefined
   const edited = usesHistory ? agent?.stateBeforeEdit : undefined
-  const before = ownState ?? agentState ?? (edited && withoutDials(edited))
+  const before = ownState?.saved ?? agentState?.saved ?? (edited && withoutDials(edited))
   const known: KnownLinks = assumed
     ? { links: assumed }
     : (agent?.known ?? (await queryNodes(topologies, { config, before })))
@@ -63,16 +68,17 @@ export async function plan(options: PlanOptions, topology?: string): Promise<num
     links: new Set(links),
     failures,
     isDryRun: true,
-    isPaused: usesHistory && agent?.plan.paused === true,
+    isPaused: usesHistory && (agent?.plan.paused ?? agentState?.isPaused ?? false),
     unnamed: unnamedIn(observations),
     groupOf: input.isController ? configuredGroups(config) : undefined,
   })
   const shown = { plan: own.plan ?? made, roster: own }
   const followsAgent = usesHistory && agent !== undefined && edited === undefined
   const { plan: decided, roster } = followsAgent ? withAgentSteps(shown, agent) : shown
-  if (options.state !== undefined) await writeState(options.state, decided.state)
+  if (options.state !== undefined)
+    await writeState(options.state, { ...decided.state, ...(ownState?.isPaused && { paused: true }) })
 
-  const stateFile = agentState && config.agent.state
+  const stateFile = agentState?.saved && config.agent.state
   if (options.json) printJson(decided)
   else printLines(describePlan(decided, { ...input, role, known, roster, stateFile, stateBeforeEdit: edited }))
   return observations.some(({ outcome }) => outcome === 'failed') ? 1 : 0
@@ -88,11 +94,11 @@ function parseConnected(connected: string | undefined): NodeName[] | undefined {
 }
 
 /** Reads `agent.state` as the next agent would. Only the agent's user can read that file, so other users get a plan without it. */
-async function readAgentState({ agent: { state: file } }: Config, log: Log): Promise<State | undefined> {
+async function readAgentState({ agent: { state: file } }: Config, log: Log): Promise<StateFileContents | undefined> {
   if (file === undefined) return undefined
   try {
-    const state = await readState(file, log)
-    return state && withoutDials(state)
+    const { saved, ...rest } = await readStateFile(file, log)
+    return { ...rest, saved: saved && withoutDials(saved) }
   } catch (error) {
     const { code, message } = describeError(error)
     log.warn({ code }, `cannot read the state file, so this plan does not show pending removals: ${message}`)

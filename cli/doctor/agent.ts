@@ -8,7 +8,7 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { requireFree } from '../../agent/server/http.ts'
-import { readState } from '../../agent/run/state-file.ts'
+import { readStateFile } from '../../agent/run/state-file.ts'
 import { describeTopology } from '../../agent/state/formation.ts'
 import { countConnected, rosterOf } from '../../agent/state/peers.ts'
 import { roleOf } from '../../agent/state/role.ts'
@@ -26,7 +26,8 @@ export async function checkAgent(
   { control, cause }: { control: string | undefined; cause: unknown },
 ): Promise<CheckResult[]> {
   const { listen, state } = config.agent
-  const stateFile = state === undefined ? [] : await attempt(() => checkState(state, { self: config.node, log }))
+  const stateFile =
+    state === undefined ? [] : await attempt(() => checkState(state, { self: config.node, log, running }))
   if (running === undefined) {
     const socket =
       control === undefined ? [failed(cause)] : await attempt(() => checkSocket(control, cause, isController(config)))
@@ -102,15 +103,21 @@ async function checkPort(listen: string): Promise<CheckResult> {
   return passed(`agent.listen: ${listen} is free`)
 }
 
-async function checkState(file: string, { self, log }: { self: NodeName; log: Log }): Promise<CheckResult> {
+async function checkState(
+  file: string,
+  { self, log, running }: { self: NodeName; log: Log; running: AgentStatus | undefined },
+): Promise<CheckResult> {
   let isDamaged = false
-  const state = await readState(file, { ...log, warn: () => (isDamaged = true) })
+  const { saved: state, isPaused } = await readStateFile(file, { ...log, warn: () => (isDamaged = true) })
   await requireWritable(dirname(file), 'state_not_written', `the state file ${file}`, 'agent.state')
   if (isDamaged) {
     const advice = 'The next agent starts without state and overwrites it, so check that nothing else needs this file.'
     return warned(`${file} is not a valid state file. ${advice}`, 'state_discarded')
   }
   if (state === undefined) return passed(`the state file ${file} can be written`)
+  if (isPaused && running === undefined) {
+    return warned(`${file} has a pause, so the next agent changes no connection. Run rollcall resume.`, 'paused')
+  }
   const ageMs = Date.now() - state.at
   if (state.self !== self) {
     const message = `${file} holds the state of ${state.self}, not of ${self}. Give each node its own state file.`

@@ -1,5 +1,6 @@
 import { printable, printableJson } from '../../core/common/excerpt.ts'
 import { RollcallError } from '../../core/common/error.ts'
+import type { CommandResult } from '../../agent/server/control-client.ts'
 
 // The user can correct these errors in the command line or in the config. They exit with 2, all others with 1.
 const USAGE_ERRORS = new Set(['config', 'usage', 'auth_not_configured'])
@@ -23,6 +24,12 @@ export function printLines(lines: readonly string[], stream?: NodeJS.WriteStream
   const text = lines.map((line) => `${printable(line)}\n`).join('')
   if (stream === undefined) writeStdout(text)
   else stream.write(text)
+}
+
+/** Prints the warning in the result of a command to the agent, if it has one. */
+export function printWarning(result: unknown): void {
+  const { warning } = (result ?? {}) as CommandResult
+  if (warning !== undefined) printLines([`Warning: ${warning}`], process.stderr)
 }
 
 /** Prints one JSON document for a program. */
