@@ -83,6 +83,8 @@ export function createAgent(config: Config, seams: AgentSeams = {}): Agent {
 export interface AssembledAgent {
   readonly agent: Agent
   readonly view: StatusView
+  /** As that of the agent, with the warning for the operator. */
+  readonly leave: () => Promise<CommandResult>
   /** Reloads the config file of a started agent. Resolves with its path. */
   readonly reload: () => Promise<{ file: string }>
 }
@@ -158,10 +160,11 @@ export function assembleAgent(config: Config, seams: HostSeams): AssembledAgent 
     return { file: configFile.path }
   }
 
-  async function leave(): Promise<void> {
+  async function leave(): Promise<CommandResult> {
     const { driver } = role.kind === 'node' ? await open() : {}
     if (driver?.kind !== 'node') throw new RollcallError('config', `A controller cannot leave: ${CONTROLLER_STAYS}.`)
     await leaveCluster(driver)
+    return { warning: state.leave.warning }
   }
 
   async function leaveCluster(driver: NodeDriver): Promise<void> {
@@ -193,10 +196,10 @@ export function assembleAgent(config: Config, seams: HostSeams): AssembledAgent 
       post({ type: 'resume' })
       void savePause(false)
     },
-    leave,
+    leave: async () => void (await leave()),
     stop,
   }
-  return { agent, view, reload }
+  return { agent, view, reload, leave }
 }
 
 /** Connects a controller's boot calls to the rules in state/boot-rules.ts. Undefined if the config has no `boot`. */

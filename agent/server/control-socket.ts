@@ -12,7 +12,7 @@ import type { ReportHandler } from './reports.ts'
 
 /** What the control socket can make an agent do. */
 export interface Controls extends Record<ControlCommand, () => unknown> {
-  leave: () => Promise<void>
+  leave: () => Promise<CommandResult>
   discover: () => Promise<Discovery>
   pause: () => Promise<CommandResult>
   resume: () => Promise<CommandResult>

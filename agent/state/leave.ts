@@ -15,7 +15,8 @@
 // Invariants:
 // - The node does not disconnect before step 2 has ended, and no source can delay that by more than 2 s.
 // - A request to leave holds for one incarnation of the node. If the node restarts next to the same agent, it joins again.
-import { describeError } from '../../core/common/error.ts'
+import { describeError, type ErrorInfo } from '../../core/common/error.ts'
+import { listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { longestGrace } from '../../core/plan/node-status.ts'
 import { areSourcesTrusted } from '../../core/plan/report.ts'
@@ -25,6 +26,7 @@ import { cancelDials } from './dials.ts'
 import type { ConnectionReport, Thrown } from './inputs.ts'
 import { isMember } from './members.ts'
 import { mayLeaveByPlan } from './observations.ts'
+import { reachOf } from './reach.ts'
 import { type AgentState, emit, type Turn } from './state.ts'
 
 // `rollcall leave` waits for 15 s, and disconnecting may take 10 s of them. A source that hangs must not use up the rest.
@@ -34,6 +36,13 @@ const LEAVE_TIMEOUT_MS = 10_000
 const RETRY_MS = 5_000
 // The wait doubles each time the node leaves again: a peer that keeps dialling has sources that still list this node.
 const LEAVE_AGAIN = { baseMs: 5_000, maxMs: 60_000 }
+
+/** How step 3 has ended, unless it has failed. */
+type LeaveResult =
+  | { readonly kind: 'out' }
+  | { readonly kind: 'stopped' }
+  | { readonly kind: 'connected'; readonly peers: readonly NodeName[] }
+  | { readonly kind: 'unknown'; readonly error: ErrorInfo }
 
 /** Steps 1 and 2. The announcement comes first because a peer that still finds this node in a source would dial it again. */
 export function requestLeave(state: AgentState, incarnation: number | undefined, turn: Turn): void {
@@ -49,7 +58,8 @@ export function endAnnouncing(state: AgentState, turn: Turn): void {
   const { phase } = leave.removal
   leave.isAnnouncing = false
   leave.announcedCount++
-  if (phase === 'in' || phase === 'failed' || (phase === 'out' && leave.isWithdrawn)) startRemoval(state, turn)
+  const mayBeIn = leave.isWithdrawn || leave.warning !== undefined || connectedMembers(state).length > 0
+  if (phase === 'in' || phase === 'failed' || (phase === 'out' && mayBeIn)) startRemoval(state, turn)
 }
 
 /** Takes the result of the driver's `leave`. After a success, a list shows whether a member is still connected. */
@@ -57,21 +67,35 @@ export function endDisconnecting(state: AgentState, failure: Thrown | undefined,
   const { leave } = state
   if (leave.removal.phase !== 'disconnecting') return
   const { endsAt } = leave.removal
+  // The node may be stopping right now. The next attempt shows whether it is gone.
+  const isCutOff = failure !== undefined && describeError(failure.thrown).code === 'connection_lost'
+  if (isCutOff && turn.now < endsAt && state.life !== 'stopped') {
+    leave.removal = { phase: 'waiting', endsAt, since: turn.now, members: connectedMembers(state) }
+    return
+  }
+  if (failure !== undefined && reachOf(failure.thrown) === 'stopped') {
+    return endRemoval(state, { kind: 'stopped' }, turn)
+  }
   if (failure !== undefined) {
     leave.removal = { phase: 'failed', retryAt: turn.now + RETRY_MS, failure }
     return emit(turn, { type: 'leave_failed', ...describeError(failure.thrown) })
   }
-  if (turn.now >= endsAt || state.life === 'stopped') return endRemoval(state, turn)
+  if (state.life === 'stopped') return endRemoval(state, { kind: 'out' }, turn)
+  // No time is left for another list. Each repetition has followed one.
+  if (turn.now >= endsAt) return endRemoval(state, { kind: 'connected', peers: connectedMembers(state) }, turn)
   leave.removal = { phase: 'checking', endsAt }
   listConnections('leave', turn)
 }
 
-/** Takes that list. A node that no longer responds has nothing left to disconnect. */
+/** Takes that list. If the node no longer responds, nothing more can be done. */
 export function checkLeft(state: AgentState, report: ConnectionReport | undefined, turn: Turn): void {
   const { leave } = state
   if (leave.removal.phase !== 'checking') return
-  const members = report === undefined ? [] : connectedMembers(state)
-  if (members.length === 0) return endRemoval(state, turn)
+  const { isNodeDown, fault } = state.connections
+  if (report === undefined)
+    return endRemoval(state, fault && !isNodeDown ? { kind: 'unknown', error: fault.error } : { kind: 'out' }, turn)
+  const members = connectedMembers(state)
+  if (members.length === 0) return endRemoval(state, { kind: 'out' }, turn)
   leave.removal = { phase: 'waiting', endsAt: leave.removal.endsAt, since: turn.now, members }
 }
 
@@ -130,11 +154,24 @@ function startRemoval(state: AgentState, turn: Turn): void {
   turn.effects.push({ type: 'leave', members: connectedMembers(state), timeoutMs: LEAVE_TIMEOUT_MS })
 }
 
-function endRemoval({ leave }: AgentState, turn: Turn): void {
+function endRemoval({ leave, self }: AgentState, result: LeaveResult, turn: Turn): void {
   const { count = 0, firstAt = turn.now } = leave.history ?? {}
   leave.history = { count: count + 1, firstAt, lastAt: turn.now }
   leave.removal = { phase: 'out', retryAt: Infinity }
-  emit(turn, { type: 'left', message: 'this node has left the cluster' })
+  leave.warning = describeLeave(self, result)
+  emit(turn, { type: 'left', message: leave.warning ?? 'this node has left the cluster' })
+  // A node that stops before `leave` runs is routine under systemd.
+  if (leave.warning === undefined || result.kind === 'stopped') return
+  turn.effects.push({ type: 'warn', fields: { code: 'still_connected' }, message: leave.warning })
+}
+
+/** What an operator should know about the end of a leave. Undefined if the node has simply left. */
+export function describeLeave(self: NodeName, result: LeaveResult): string | undefined {
+  if (result.kind === 'stopped') return `${self} is not running, so there was nothing to disconnect.`
+  if (result.kind === 'unknown') return `Cannot tell whether ${self} is still connected. ${result.error.message}`
+  if (result.kind === 'out' || result.peers.length === 0) return undefined
+  const advice = 'Check the disconnect function, and whether an application reconnects them.'
+  return `${self} is still connected to ${listNames(result.peers.toSorted())}. ${advice}`
 }
 
 /**

@@ -135,6 +135,8 @@ export interface LeaveState {
   /** How many announcements have ended. Each command has its own. */
   announcedCount: number
   removal: RemovalPhase
+  /** What an operator should know about the last removal that has ended. */
+  warning: string | undefined
   /** Whether a plan has decided to stay since the last removal began, which takes back the leave notice. */
   isWithdrawn: boolean
   /** How often the node has left since it last belonged to the cluster, and when it did so first and last. */
@@ -249,6 +251,7 @@ export function createState({ node, topologies }: Pick<Config, 'node' | 'topolog
       isAnnouncing: false,
       announcedCount: 0,
       removal: { phase: 'in' },
+      warning: undefined,
       isWithdrawn: false,
       history: undefined,
     },

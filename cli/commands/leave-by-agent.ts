@@ -6,7 +6,7 @@ import { controlPathOf } from '../../core/config/control-path.ts'
 import { interpolate } from '../../core/config/text/interpolation.ts'
 import { sendCommand } from '../../agent/server/control-client.ts'
 import { findConfig } from '../../agent/config/find.ts'
-import { printError } from '../shared/print.ts'
+import { printError, printWarning } from '../shared/print.ts'
 
 interface LeaveOptions {
   readonly config: string
@@ -22,7 +22,9 @@ export async function leaveByAgent(args: readonly string[]): Promise<number | un
   const control = options && (await findControl(options.config))
   if (options === undefined || control === undefined) return undefined
   try {
-    return (await sendCommand(control, 'leave')) === undefined ? undefined : 0
+    const result = await sendCommand(control, 'leave')
+    printWarning(result)
+    return result === undefined ? undefined : 0
   } catch (error) {
     return printError(error, options)
   }

@@ -1,11 +1,16 @@
-import { isController } from '../../core/config/config.ts'
+import { type Config, isController } from '../../core/config/config.ts'
 import { configError } from '../../core/schema/errors.ts'
-import { RollcallError } from '../../core/common/error.ts'
-import { createAgent } from '../../agent/agent.ts'
-import { isAgentListening, sendCommand } from '../../agent/server/control-client.ts'
+import { describeError, RollcallError } from '../../core/common/error.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { assembleAgent } from '../../agent/agent.ts'
+import { type CommandResult, isAgentListening, sendCommand } from '../../agent/server/control-client.ts'
+import { describeLeave } from '../../agent/state/leave.ts'
+import { reachOf } from '../../agent/state/reach.ts'
+import { queryLinks } from '../doctor/node.ts'
 import { findControl } from '../shared/find-control.ts'
 import { type CommonOptions, loadAgentConfig, refuseMember } from '../shared/load-config.ts'
 import { locateAgent } from '../shared/locate-agent.ts'
+import { printWarning } from '../shared/print.ts'
 import { localAddress } from '../shared/running-agent.ts'
 
 /**
@@ -16,20 +21,36 @@ export async function leave(options: CommonOptions): Promise<number> {
   const { config: located } = await locateAgent(options)
   if (isController(located)) {
     const sentence =
-      'a controller is not a node, so it cannot run rollcall leave. To remove a node, stop it or remove it from its source.'
+      'a controller is not a node, so it cannot run rollcall leave. To remove a node, stop it, or take it out of its source and run rollcall remove NODE.'
     throw configError(options.config, ['distribution', 'beam', 'mode'], sentence)
   }
   const control = findControl(located, options.config)
-  if (control !== undefined && (await sendCommand(control, 'leave')) !== undefined) return 0
-  await refuseAgentWithoutControl(located.agent.listen, control)
+  const result = control && (await sendCommand(control, 'leave'))
+  if (result === undefined) await refuseAgentWithoutControl(located.agent.listen, control)
+  printWarning(result ?? (await leaveWithoutAgent(options)))
+  return 0
+}
+
+async function leaveWithoutAgent(options: CommonOptions): Promise<CommandResult> {
   const { config, log } = await loadAgentConfig(options)
   refuseMember(config, { file: options.config, command: 'leave without an agent on agent.control' })
-  const agent = createAgent(config, { log })
+  const assembled = assembleAgent(config, { log })
+  const { warning } = await assembled.leave().finally(() => assembled.agent.stop())
+  return { warning: warning ?? (await describeRemainingPeers(config)) }
+}
+
+/** Without a state file, this command does not know the members. So it asks the node for all its visible peers. */
+async function describeRemainingPeers({
+  node: self,
+  distribution,
+}: Config & { node: NodeName }): Promise<string | undefined> {
+  if (distribution === undefined) return undefined
+  const visible = 'beam' in distribution ? { beam: { list: ['erlang', 'nodes'], ...distribution.beam } } : distribution
   try {
-    await agent.leave()
-    return 0
-  } finally {
-    await agent.stop()
+    return describeLeave(self, { kind: 'connected', peers: await queryLinks(visible, { self, env: process.env }) })
+  } catch (error) {
+    if (reachOf(error) === 'stopped') return undefined
+    return describeLeave(self, { kind: 'unknown', error: describeError(error) })
   }
 }
 

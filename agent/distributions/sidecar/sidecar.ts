@@ -14,6 +14,7 @@ import { createSidecarConnection } from './connection.ts'
 import { call, showTerm } from '../../../beam/rpc.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
+import { withDeadline } from '../../../runtime/with-timeout.ts'
 import { createDiagnosis, epmdOf } from '../erlang/diagnosis.ts'
 import type { NodeDistribution } from '../distribution.ts'
 import { askForLinks, namesOf, notConnectedError } from '../erlang/peer-links.ts'
@@ -42,6 +43,8 @@ export interface SidecarSeams {
 // Longer than the 7 s after which net_kernel:connect_node/1 gives up.
 const CONNECT_TIMEOUT_MS = 12_000
 const SYNC_TIMEOUT_MS = 1_000
+// The last attempt of a leave can begin 3 s before the command gives up.
+const CUSTOM_DISCONNECT_MS = 1_500
 
 /** The names of a sidecar's own hidden connection to the node `self`. */
 export function sidecarNames({ name }: Pick<BeamConfig, 'name'>, self: NodeName): WireNames {
@@ -67,6 +70,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   )
   /** The last connection on which `refuseFullMesh` passed. A restarted node has a new connection, and is checked again. */
   let checked: Connection | undefined
+  let disconnectErrorCode: string | undefined
   let known: ReadonlySet<NodeName> = new Set()
   const sidecar = createSidecarConnection({
     self,
@@ -153,6 +157,20 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
     return namesOf(result).filter((node) => !names.includes(node))
   }
 
+  /** Calls a custom `disconnect` for each peer. One that fails keeps its peer connected, which the leave reports. */
+  async function disconnectCustom(mfa: readonly string[], formerPeers: readonly NodeName[]): Promise<void> {
+    const peers = new Set([...formerPeers, ...(config.list === undefined ? [] : await list())])
+    const limit = { ms: CUSTOM_DISCONNECT_MS, clock, expected: 'the disconnect function' }
+    const results = await Promise.allSettled(
+      Array.from(peers, (node) => withDeadline((signal) => run(mfa, [atom(node)], signal), limit)),
+    )
+    const failure = results.find((result) => result.status === 'rejected')
+    const error = failure && describeError(failure.reason)
+    // A leave repeats this four times a second.
+    if (error !== undefined && error.code !== disconnectErrorCode) log.warn({ code: error.code }, error.message)
+    disconnectErrorCode = error?.code
+  }
+
   const linksOf: NodeDistribution['linksOf'] = async (nodes, { timeoutMs, signal }) => {
     // erpc would connect to a node that is not connected, so ask only the nodes in a fresh list.
     const linked = new Set(await list())
@@ -205,6 +223,8 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
       await call(connection, 'global', 'sync', [], { timeoutMs: SYNC_TIMEOUT_MS }).catch(() => undefined)
       // A peer that misses this notice reconnects to the node for as long as its source lists it.
       await sidecar.announce('leaves')
+      const usesOwnList = config.disconnect !== undefined && config.list === undefined
+      const visible = usesOwnList ? namesOf(await run(['erlang', 'nodes'], [])) : []
       const left = await leaveGlobal(connection, { clock })
       // `global` closes neither connections to hidden nodes nor any connection of a hidden node. Close these one by one.
       const isHidden = readHiddenFlag(await run(['init', 'get_argument', 'hidden'], []))
@@ -212,6 +232,8 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
       const hiddenPeers = namesOf(await run(['erlang', 'nodes', 'hidden'], []))
       const rest = left && !isHidden ? members.filter((node) => hiddenPeers.includes(node)) : await list()
       for (const node of rest) await run(['erlang', 'disconnect_node'], [atom(node)])
+      // It comes last: if it closed the BEAM's connections one by one, `global` would disconnect other nodes too.
+      if (config.disconnect !== undefined) await disconnectCustom(config.disconnect, [...members, ...visible])
     },
     stay: () => sidecar.announce('stays'),
 
