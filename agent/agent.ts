@@ -15,6 +15,7 @@ import type { BootRules } from './distributions/distribution.ts'
 import type { NodeDriver } from './distributions/driver.ts'
 import { type AgentLoop, assembleLoop } from './loop.ts'
 import { reloadConfig } from './reload.ts'
+import { removeOnCommand } from './remove.ts'
 import type { Listener, RecentEvent } from './run/events.ts'
 import { type SourceWatches, watchSources } from './run/watch.ts'
 import type { Discovery } from './run/discover.ts'
@@ -108,7 +109,8 @@ export function assembleAgent(config: Config, seams: HostSeams): AssembledAgent 
       const serving = { view, signal, log, emit: events.emit }
       const pause = () => setPaused('pause')
       const resume = () => setPaused('resume')
-      const controls = { leave, discover: loop.discover, pause, resume, reload }
+      const remove = (query: URLSearchParams) => removeOnCommand(query.get('node') ?? '', loop)
+      const controls = { leave, discover: loop.discover, pause, resume, reload, remove }
       const control = await openControlSocket(config, { ...serving, controls })
       if (control !== undefined) tasks.push(control.closed)
       const { driver, sources } = await open()

@@ -51,6 +51,7 @@ const LOADERS = {
   pause: async () => (await import('./commands/control.ts')).pause,
   resume: async () => (await import('./commands/control.ts')).resume,
   reload: async () => (await import('./commands/control.ts')).reload,
+  remove: async () => (await import('./commands/control.ts')).remove,
   serve: async () => (await import('./commands/serve.ts')).serve,
   config: async () => (await import('./config/config.ts')).config,
   schema: async () => (await import('./config/schema.ts')).schema,
@@ -157,6 +158,7 @@ function createProgram(exit: (code: number) => void): Command {
   command('pause', 'stop the running agent from connecting or disconnecting nodes')
   command('resume', 'resume a paused agent')
   command('reload', 'make the running agent read its config again, without closing a connection')
+  command('remove', 'make the running controller disconnect a delisted node now').argument('<node>')
   command('serve', 'run the discovery function, which serves the node list over HTTP')
     .option('--port <port>', 'the port to listen on', '8787')
     .option('--host <address>', 'the address to listen on', '127.0.0.1')

@@ -49,10 +49,10 @@ import { createJoinedMarks } from './joins/joined-marks.ts'
 import { createJoins, GLOBAL_MS } from './joins/run-joins.ts'
 import { type ClusterFacts, isCookieInUse } from './cluster-facts.ts'
 import { hasEnded, hasFallenSilent, isSameAddress, type NodeAddress, type NodeRecord } from './node-record.ts'
-import { type ClusterContext, createNodeTable, type NodeTable } from './node-table.ts'
+import { type ClusterContext, createNodeTable, type NodeTable, notListed } from './node-table.ts'
 import { createRelayScan } from './names/relayed-scan.ts'
 import { describeHealed, reviewSides } from './joins/healed-partitions.ts'
-import { ownedElsewhere, removeNode } from './removals.ts'
+import { createManualRemovals, ownedElsewhere, removeNode } from './removals.ts'
 import { followRotation } from './connections/cookie-rotation.ts'
 import type { NodeGroup } from './node-group.ts'
 import type { NodeHandle } from './node-handle.ts'
@@ -111,6 +111,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     onChange() {
       const isInUse = (cookie: string) => isCookieInUse(cookie, records)
       if (!signal.aborted && cookies.dropUnused(isInUse)) return table.noteNewRules()
+      removals.dropDeparted()
       noteChange()
     },
   })
@@ -126,6 +127,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     connector,
     onRestart: (node) => leaveNotices.note(node, 'stays'),
   })
+  const removals = createManualRemovals(context, { connections, leaveNotices })
   if (config.cookieFile !== undefined) void followRotation(context, connections)
   void sendHeartbeats(context)
   const joins = createJoins(context, reportPartitions)
@@ -177,6 +179,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     canSurvey: true,
     confirm: connected.confirm,
     disconnect: (node, options) => removeNode(table, node, options.signal),
+    remove: removals.remove,
     linksOf: connected.linksOf,
     relayScan: createRelayScan(context, { usesEpmd: config.port === undefined }),
     creationOf: (node) => views.get(node)?.creation,
@@ -201,6 +204,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
         leaveNotices: leaveNotices.ages(),
         awake: new Set(namesWhere(({ isAwake }) => isAwake)),
         silent: new Map(silent.map(({ node, heardAt = clock.now() }) => [node, heardAt])),
+        departed: Object.keys(leaveNotices.ages()).filter((node) => !records.has(node)),
         ended: new Set(namesWhere(hasEnded)),
         unlisted: [
           ...unlistedPeers(views.values(), (node) => records.has(node)),
@@ -213,7 +217,10 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     async connect(node, { address }) {
       // If a node is listed again during its removal, let the removal finish. Otherwise it would disconnect the node again after the join.
       const { removal } = records.get(node) ?? {}
-      if (removal !== undefined) await removal.catch(() => undefined)
+      if (removal !== undefined) {
+        await removal.catch(() => undefined)
+        if (!records.has(node) && !planned.listed.has(node)) throw notListed(node)
+      }
       const handle = await connections.open(node, address).catch(async (error: unknown) => {
         await joinThroughMembers(node, error)
         return undefined
@@ -234,6 +241,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
         if (!isSameAddress(address, planned.addresses.get(record.node))) connections.move(record, address)
       }
       planned = members
+      removals.withdrawNotices()
       if (members.sources === 'pending') return
       const settled = table.groups().filter((group) => !joins.isConnecting(group) && group.isMeshKnown())
       for (const group of settled) for (const record of group.records.values()) marks.markIfJoined(record)

@@ -2,6 +2,7 @@
 // controller can make. connections/remote-calls.ts implements it, and the simulator has its own.
 import { RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
+import type { Intent } from '../distributions/erlang/leave-notices.ts'
 import type { PeerLinks } from '../distributions/erlang/peer-links.ts'
 import type { FailedStep, HandshakeRules } from '../distributions/erlang/preflight.ts'
 import type { JoinView } from './cluster-view.ts'
@@ -34,6 +35,8 @@ export interface NodeHandle extends JoinView {
    * decides for it.
    */
   leave(members: readonly NodeName[], signal: AbortSignal, syncMs?: number): Promise<void>
+  /** Makes the node send its intent to all connected nodes. Resolves with false if it has an agent to do that. */
+  announce(intent: Intent, signal: AbortSignal): Promise<boolean>
   /**
    * Resolves when all earlier reports of the node have arrived. Rejects if the node does not respond within
    * `timeoutMs`.
@@ -56,7 +59,7 @@ export interface NodeHandle extends JoinView {
   requireResponse(signal: AbortSignal): Promise<void>
   /** Tells other controllers whether the sources of this one list the node. */
   setListed(isListed: boolean): void
-  /** Whether the sources of another controller list the node. The result is correct only for the owner. */
+  /** Whether the sources of another controller list the node. */
   isListedElsewhere(signal: AbortSignal): Promise<boolean>
   /**
    * Waits until a boot caller, which is this node or one of its peers, has exchanged its `global` names with those of

@@ -72,6 +72,8 @@ export function driverOf(distribution: Distribution, { kind }: Role): Driver {
       kind,
       creationOf: (node) => distribution.creationOf?.(node),
       cookieLabelOf: (node) => distribution.cookieLabelOf?.(node),
+      remove: () =>
+        Promise.reject(new RollcallError('usage', 'A custom distribution cannot remove a node on command.')),
       configure: () => undefined,
       relayScan: async () => undefined,
       answerBootCalls: async (rules) => await distribution.answerBootCalls?.(rules),

@@ -66,6 +66,8 @@ export interface ClusterDriver extends BaseDriver {
   cookieLabelOf(node: NodeName): string | undefined
   /** Scans an address through a member. Resolves with undefined if it finds no node, or no member responds. */
   relayScan(host: string, isWanted: (basename: string) => boolean): Promise<RelayedScan | undefined>
+  /** Disconnects a node for an operator, whichever controller owns it. Rejects with the cause if it stays. */
+  remove(node: NodeName): Promise<void>
   /** Applies the settings of a reloaded config. All connections stay. */
   configure(settings: ControllerSettings): void
   /** Joins the nodes that call while they boot, until `close`. */

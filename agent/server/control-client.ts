@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 
 /** What a running agent does on request. */
-export type ControlCommand = 'leave' | 'discover' | 'pause' | 'resume' | 'reload'
+export type ControlCommand = 'leave' | 'discover' | 'pause' | 'resume' | 'reload' | 'remove'
 
 /** The result of a command that has succeeded. */
 export interface CommandResult {
@@ -17,8 +17,8 @@ interface Problem {
   readonly detail?: string
 }
 
-// Longer than the 10 s in which an agent tries to leave the cluster, and than the 30 s of a round or a plugin's load.
-const TIMEOUT_MS = { leave: 15_000, discover: 35_000, pause: 5_000, resume: 5_000, reload: 40_000 }
+// Each is longer than the agent's own time limits for that command.
+const TIMEOUT_MS = { leave: 15_000, discover: 35_000, pause: 5_000, resume: 5_000, reload: 40_000, remove: 55_000 }
 // There is no agent at the socket: it does not exist, or its agent has died.
 const ABSENT = new Set(['ENOENT', 'ECONNREFUSED'])
 
@@ -31,10 +31,10 @@ export function addressOf(path: string, platform: string = process.platform): st
  * Sends a command to the agent at a control socket, and returns its result. Undefined if no agent is listening there. Throws the agent's error code
  * if the command failed, and `agent_unreachable` if the socket is not an agent's, or not this user's.
  */
-export async function sendCommand(path: string, command: ControlCommand): Promise<unknown> {
+export async function sendCommand(path: string, command: ControlCommand, node?: string): Promise<unknown> {
   let response: string
   try {
-    response = await post(addressOf(path), command)
+    response = await post(addressOf(path), command, node)
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException
     if (ABSENT.has(code ?? '')) return undefined
@@ -48,7 +48,8 @@ export async function sendCommand(path: string, command: ControlCommand): Promis
   if (status === '200') return document
   const { code = `${command}_failed`, detail = `It responded with HTTP ${status}: ${text}` } = document as Problem
   const cause = status === '404' ? 'It runs an older version of rollcall. Restart it with this one.' : detail
-  throw new AnyCodeError(code, `The agent could not ${command}. ${cause}`)
+  const action = node === undefined ? command : `${command} the node`
+  throw new AnyCodeError(code, `The agent could not ${action}. ${cause}`)
 }
 
 /** Whether a program accepts connections at this address. Rejects if this user may not connect to the socket there. */
@@ -79,7 +80,8 @@ function parse(text: string): unknown {
 }
 
 /** Sends a POST and returns the raw response. It uses a plain socket, because loading `node:http` takes longer than the request. */
-function post(path: string, command: ControlCommand): Promise<string> {
+function post(path: string, command: ControlCommand, node: string | undefined): Promise<string> {
+  const query = node === undefined ? '' : `?node=${encodeURIComponent(node)}`
   return new Promise((done, reject) => {
     let response = ''
     const ms = TIMEOUT_MS[command]
@@ -88,6 +90,6 @@ function post(path: string, command: ControlCommand): Promise<string> {
     socket.setEncoding('utf8').on('data', (chunk: string) => (response += chunk))
     socket.on('error', reject).on('end', () => done(response))
     // With HTTP/1.0 the response is not chunked, so it needs no parser.
-    socket.write(`POST /v1/${command} HTTP/1.0\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n`)
+    socket.write(`POST /v1/${command}${query} HTTP/1.0\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n`)
   })
 }

@@ -11,12 +11,13 @@ import type { Discovery } from '../run/discover.ts'
 import type { ReportHandler } from './reports.ts'
 
 /** What the control socket can make an agent do. */
-export interface Controls extends Record<ControlCommand, () => unknown> {
+export interface Controls extends Record<ControlCommand, (query: URLSearchParams) => unknown> {
   leave: () => Promise<CommandResult>
   discover: () => Promise<Discovery>
   pause: () => Promise<CommandResult>
   resume: () => Promise<CommandResult>
   reload: () => Promise<{ file: string }>
+  remove: (query: URLSearchParams) => Promise<void>
 }
 
 interface ControlOptions {
@@ -34,7 +35,9 @@ export async function serveControl(
   path: string,
   { controls, reports = {}, signal }: ControlOptions,
 ): Promise<{ closed: Promise<void> }> {
-  const commands = Object.fromEntries(Object.entries(controls).map(([name, run]) => [`/v1/${name}`, run]))
+  const commands: Record<string, (query: URLSearchParams) => unknown> = Object.fromEntries(
+    Object.entries(controls).map(([name, run]) => [`/v1/${name}`, run]),
+  )
 
   async function respond({ method, url = '' }: IncomingMessage): Promise<AgentResponse> {
     const [path = '', query] = url.split('?', 2)
@@ -50,7 +53,7 @@ export async function serveControl(
     }
     if (report !== undefined) return await report(new URLSearchParams(query))
     try {
-      return json(200, (await command?.()) ?? {})
+      return json(200, (await command?.(new URLSearchParams(query))) ?? {})
     } catch (error) {
       const { code, message } = describeError(error)
       return problem(503, code, message)

@@ -7,9 +7,8 @@ import { listNames } from '../../core/common/excerpt.ts'
 import { matches } from '../../core/common/glob.ts'
 import { whyNotDialable } from '../../core/model/allowlist.ts'
 import { basenameOf, type NodeName, nodeName } from '../../core/model/node-name.ts'
-import { forget } from '../../core/plan/node-status.ts'
 import type { BootInput, BootResult } from './inputs.ts'
-import { isMember, membersOf } from './members.ts'
+import { membersOf, withoutUnlisted } from './members.ts'
 import { type AgentState, emit, type Turn } from './state.ts'
 
 /** The boot calls since the start of the agent. */
@@ -57,14 +56,8 @@ export function recordBootCall(state: AgentState, input: BootInput, turn: Turn):
 
 /** Forgets the new callers that no source lists. What the plan knows about them concerns an earlier incarnation, whose grace period may be over. */
 export function forgetEarlierIncarnations(state: AgentState): void {
-  const stale = [...state.boot.admitted].filter((node) => isMember(state.planState, node))
+  state.planState &&= withoutUnlisted(state.planState, [...state.boot.admitted])
   state.boot.admitted.clear()
-  if (state.planState === undefined || stale.length === 0) return
-  state.planState = structuredClone(state.planState)
-  for (const topology of Object.values(state.planState.topologies)) {
-    const isListed = (node: NodeName) => Object.values(topology.sources).some(({ listed }) => listed.includes(node))
-    forget(topology, new Set(stale.filter((node) => !isListed(node))))
-  }
 }
 
 function recordResult({ boot: { stats } }: AgentState, outcome: BootResult, turn: Turn): void {

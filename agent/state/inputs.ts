@@ -143,6 +143,8 @@ export interface ConnectionReport extends UnexpectedNodes {
   readonly silent: ReadonlyMap<NodeName, number>
   /** At a controller: the nodes that have shut down in order. */
   readonly ended: ReadonlySet<NodeName>
+  /** At a controller: the nodes that have sent a leave notice, and that it no longer watches. */
+  readonly departed?: readonly NodeName[]
 }
 
 /** The nodes of a plan. */

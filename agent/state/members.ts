@@ -2,6 +2,7 @@
 // connections.
 import type { HostPort } from '../../core/common/host-port.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
+import { forget } from '../../core/plan/node-status.ts'
 import { isKnown, knownNodes, ownEntry, type State, type TopologyState } from '../../core/plan/state.ts'
 
 /** The **listed** nodes: those in the last response of a source, which no source of the same topology reports as leaving. */
@@ -24,6 +25,18 @@ export function membersOf(state: State | undefined, topology?: string): NodeName
 /** Whether a node is one of {@link membersOf}. */
 export function isMember(state: State | undefined, node: NodeName): boolean {
   return state !== undefined && isKnown(state, node)
+}
+
+/** Returns the state without those of these members that no source lists. The plan then no longer dials them. */
+export function withoutUnlisted(state: State, nodes: readonly NodeName[]): State {
+  const members = nodes.filter((node) => isMember(state, node))
+  if (members.length === 0) return state
+  const copy = structuredClone(state)
+  for (const topology of Object.values(copy.topologies)) {
+    const isListed = (node: NodeName) => Object.values(topology.sources).some(({ listed }) => listed.includes(node))
+    forget(topology, new Set(members.filter((node) => !isListed(node))))
+  }
+  return copy
 }
 
 /** The members that a source reports as leaving, or whose removal is decided. */

@@ -11,7 +11,7 @@ import { resetFormed, updateFormed } from './formed-history.ts'
 import type { ConnectionReport, PlannedMembers, QueuedObservation } from './inputs.ts'
 import { plannedDeadline } from './jobs.ts'
 import { applyLeave, endRequestIfRestarted } from './leave.ts'
-import { addressesIn, listedNodes, membersOf } from './members.ts'
+import { addressesIn, listedNodes, membersOf, withoutUnlisted } from './members.ts'
 import { allowedDisconnects, recordObservations } from './observations.ts'
 import { type AgentState, emit, type RoundPhase, type Turn } from './state.ts'
 
@@ -55,6 +55,7 @@ function skipRound(state: AgentState, turn: Turn): void {
 function planRound(state: AgentState, { report, outcomeCount }: RoundIn<'listed'>, turn: Turn): void {
   endRequestIfRestarted(state, report.incarnation, turn)
   forgetEarlierIncarnations(state)
+  state.planState &&= withoutUnlisted(state.planState, report.departed ?? [])
   const queued = state.observations.queued.splice(0)
   const outcomes = state.dials.outcomes.splice(0, outcomeCount)
   const input = { ...planInput(state, { report, queued }, turn), outcomes }

@@ -3,6 +3,8 @@ import { writeFile } from 'node:fs/promises'
 import type { Config } from '../../core/config/config.ts'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 import { joinMessages } from '../../core/common/excerpt.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { readName } from '../../core/model/parse-name.ts'
 import {
   type CommandResult,
   type ControlCommand,
@@ -80,14 +82,25 @@ export async function reload(options: CommonOptions): Promise<number> {
   }
 }
 
+/** Makes the running controller disconnect a delisted node now. */
+export async function remove(options: CommonOptions, given = ''): Promise<number> {
+  const node = readName(given)
+  if (node === undefined) {
+    throw new RollcallError('usage', `Invalid node name ${JSON.stringify(given)}. Pass a name like app@10.0.0.1.`)
+  }
+  await sendToAgent(await locateAgent(options), 'remove', { node })
+  printLines([`${node} is out of the cluster. It joins again if a source lists it.`])
+  return 0
+}
+
 /** `otherwise` runs if no agent is listening. Unless it has a result, this throws `agent_unreachable`. */
 async function sendToAgent(
   { config, file }: AgentLocation,
   name: ControlCommand,
-  { otherwise }: { otherwise?: () => Promise<unknown> } = {},
+  { node, otherwise }: { node?: NodeName; otherwise?: () => Promise<unknown> } = {},
 ): Promise<unknown> {
   const control = findControl(config, file)
-  const response = (control && (await sendCommand(control, name))) ?? (await otherwise?.())
+  const response = (control && (await sendCommand(control, name, node))) ?? (await otherwise?.())
   if (response !== undefined) return response
   const message = `Cannot send ${name}: no agent is listening on ${control ?? 'a control socket'}. Start rollcall agent as this user with this config. If an older version is running, restart it with this one.`
   throw new RollcallError('agent_unreachable', message)

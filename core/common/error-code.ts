@@ -36,6 +36,7 @@ export type ErrorCode =
   | 'full_mesh_node'
   | 'cut_unsafe'
   | 'peer_not_asked'
+  | 'still_listed'
   | 'no_plan_yet'
   | 'not_connected'
   | 'survey_unsupported'

@@ -84,6 +84,9 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
       await refuseIfHasAgent(connection, callSignal)
       await leaveMesh(connection, members, { clock, signal: callSignal, syncMs })
     },
+    async announce(intent, callSignal) {
+      return isAtom(await ask(tuple(atom('announce'), atom(intent)), CONNECT_TIMEOUT_MS, callSignal), 'true')
+    },
     refresh: async (timeoutMs) => void (await ask(atom('ping'), timeoutMs)),
     askPeers: (peers, limits) => askForLinks(connection, peers, limits),
     pingPeers: (peers, timeoutMs, callSignal) => pingPeers(connection, peers, { timeoutMs, signal: callSignal }),

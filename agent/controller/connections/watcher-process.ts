@@ -4,7 +4,7 @@
 //
 // It also settles ownership between several controllers. The watcher that registers `rollcall_controller` makes its controller the node's owner. The
 // others monitor it, and one takes over when it ends. Each watcher stores in its process dictionary whether its controller's sources list the node,
-// and the owner's watcher reads these entries before a removal (removals.ts).
+// and a watcher reads the others' entries before a removal (removals.ts).
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import { atom, isAtom, isKind, isTuple, type Pid, type Term } from '../../../beam/etf/term.ts'
@@ -17,6 +17,7 @@ import {
   readHiddenFlag,
   readLinks,
 } from '../../distributions/erlang/link-types.ts'
+import { AGENT_PROCESS } from '../../distributions/erlang/leave-notices.ts'
 import { PREFLIGHT_FUN, RULES_FUN } from '../../distributions/erlang/preflight.ts'
 import { onShutdown } from '../../distributions/erlang/shutdown.ts'
 
@@ -84,11 +85,24 @@ const WATCHER = `
       _ -> false
     end
   end,
+  Watchers = fun() ->
+    Owner = whereis(rollcall_controller),
+    case is_pid(Owner) andalso process_info(Owner, monitored_by) of
+      {monitored_by, Others} -> [Owner | Others];
+      _ -> []
+    end
+  end,
+  Announce = fun(Intent) ->
+    Notice = {says, node(), Intent, self()},
+    [erlang:send({${AGENT_PROCESS}, Peer}, Notice, [noconnect, nosuspend]) || Peer <- nodes(connected)],
+    true
+  end,
   Handle = fun
     (ping) -> ReportStop();
     (joined) -> persistent_term:put(rollcall_joined, true);
     ({rules, Node}) -> Rules(Node);
-    (is_listed_elsewhere) -> lists:any(ListsNode, element(2, process_info(self(), monitored_by)));
+    (is_listed_elsewhere) -> lists:any(ListsNode, Watchers() -- [self()]);
+    ({announce, Intent}) -> whereis(${AGENT_PROCESS}) =:= undefined andalso Announce(Intent);
     ({disconnect_hidden, Node}) -> lists:member(Node, nodes(hidden)) andalso erlang:disconnect_node(Node)
   end,
   Start = fun(From, Job, Arguments) -> catch spawn_link(fun() -> gen:reply(From, catch apply(Job, Arguments)) end) end,

@@ -8,7 +8,7 @@
 //
 // The agent of a single node acknowledges `leaves` with `heard`. A sidecar's node waits briefly for that before it disconnects. An acknowledgement
 // that comes later means that a peer has reconnected without knowing of the leave, and knows now, so the node disconnects again. A controller only
-// listens. The senders are sidecar/watcher.ts and member.ts.
+// listens. The senders are sidecar/watcher.ts and member.ts, and controller/removals.ts for a node without an agent.
 //
 // Invariants:
 // - A notice counts only for the node that its sender runs on.
