@@ -68,6 +68,7 @@ export function assembleLoop(initial: Config, seams: HostSeams): AgentLoop {
     snapshot,
     events,
     dialFailures: () => state.dials.failureCounts,
+    disconnects: () => state.connections.drops.counts,
     bootCalls: () => (controllerOf(config)?.boot === undefined ? undefined : state.boot.stats),
     hasListed: () => hadListed || (resources?.sources.some((source) => source.hasListed()) ?? false),
     isConfigChanged: (digest) => seams.configFile?.differsFrom(digest) ?? false,

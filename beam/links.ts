@@ -17,6 +17,7 @@ import type { LocalNode } from './channel.ts'
 import { STEP_TIMEOUT_MS } from './socket.ts'
 import { adoptTickTime } from './tick-time.ts'
 import type { TlsFiles } from './tls.ts'
+import { reasonFor, withReason } from './nodedown-reason.ts'
 
 /** How a member connects to its peers, and which peers it accepts. */
 export interface LinksOptions extends Pick<ConnectionOptions, 'tickTimeMs' | 'maxFrameBytes'> {
@@ -107,7 +108,7 @@ export function createLinks(options: LinksOptions): Links {
     if (before !== undefined) {
       log.info({ node: peer }, 'connection replaced: the peer has restarted or is running twice')
       before.close()
-      onChange({ node: peer, up: false })
+      onChange(withReason({ node: peer, up: false }, 'wait_pending'))
     }
     onChange({ node: peer, up: true })
     // A JavaScript peer cannot report its tick time. It replies to each tick, so any tick time works for it.
@@ -118,7 +119,7 @@ export function createLinks(options: LinksOptions): Links {
       log.debug({ node: peer, ...describeError(error) }, 'connection ended')
       if (up.get(peer) !== connection) return
       up.delete(peer)
-      onChange({ node: peer, up: false })
+      onChange(withReason({ node: peer, up: false }, reasonFor(error)))
     })
     dials.get(peer)?.arrive(connection)
     return connection

@@ -40,7 +40,7 @@ import {
   readNotice,
 } from '../distributions/erlang/leave-notices.ts'
 import { type BootCalls, createBootCalls } from './boot/boot-calls.ts'
-import { unlistedPeers } from './cluster-view.ts'
+import { areLinked, unlistedPeers } from './cluster-view.ts'
 import { createConnectedNodes } from './connected-nodes.ts'
 import { type Connector, createConnector } from './connections/connector.ts'
 import { type Cookies, createCookies } from './cookies.ts'
@@ -50,6 +50,7 @@ import { createJoins, GLOBAL_MS } from './joins/run-joins.ts'
 import { type ClusterFacts, isCookieInUse } from './cluster-facts.ts'
 import { hasEnded, hasFallenSilent, isSameAddress, type NodeAddress, type NodeRecord } from './node-record.ts'
 import { type ClusterContext, createNodeTable, type NodeTable, notListed } from './node-table.ts'
+import { createLostPairs } from './lost-pairs.ts'
 import { createRelayScan } from './names/relayed-scan.ts'
 import { describeHealed, reviewSides } from './joins/healed-partitions.ts'
 import { createManualRemovals, ownedElsewhere, removeNode } from './removals.ts'
@@ -123,8 +124,10 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     return { records, groupOf: table.groupOf, planned, hasLeaveNotice: (node) => Object.hasOwn(left, node) }
   }
   const context: ClusterContext = { table, facts, cookies, settings, clock, signal }
+  const lostPairs = createLostPairs()
   const connections = createHiddenConnections(context, {
     connector,
+    onNodedown: lostPairs.note,
     onRestart: (node) => leaveNotices.note(node, 'stays'),
   })
   const removals = createManualRemovals(context, { connections, leaveNotices })
@@ -200,6 +203,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       const silent = all.filter((record) => hasFallenSilent(record) && nodes.includes(record.node))
       return {
         connected: nodes,
+        drops: lostPairs.take(nodes, (a, b) => areLinked(views, a, b)),
         stale: connected.staleness(),
         leaveNotices: leaveNotices.ages(),
         awake: new Set(namesWhere(({ isAwake }) => isAwake)),

@@ -6,6 +6,7 @@ import { createStream } from '../../runtime/stream.ts'
 import { type Role, roleOf } from '../state/role.ts'
 import type { Distribution } from './distribution.ts'
 import type { Driver } from './driver.ts'
+import { DROP_LOG, type WithDropLog } from './erlang/drop-log.ts'
 import type { ConnectionReport } from '../state/inputs.ts'
 
 const NO_NODES: ReadonlySet<NodeName> = new Set()
@@ -19,7 +20,7 @@ export function roleFor(
 }
 
 /** Wraps a distribution. Its members are looked up at each call, because a program may replace them. */
-export function driverOf(distribution: Distribution, { kind }: Role): Driver {
+export function driverOf(distribution: Distribution & WithDropLog, { kind }: Role): Driver {
   const { self } = distribution
 
   async function list(): Promise<NodeName[]> {
@@ -29,8 +30,10 @@ export function driverOf(distribution: Distribution, { kind }: Role): Driver {
   }
 
   async function report(): Promise<ConnectionReport> {
+    const connected = await list()
     return {
-      connected: await list(),
+      connected,
+      drops: distribution[DROP_LOG]?.take(connected),
       stale: distribution.trouble?.(),
       incarnation: kind === 'node' ? distribution.life?.() : undefined,
       leaveNotices: distribution.farewells?.() ?? {},
@@ -86,6 +89,7 @@ export function driverOf(distribution: Distribution, { kind }: Role): Driver {
     pairs: distribution.pairs,
     address: () => distribution.address,
     incarnation: () => distribution.life?.(),
+    askIncarnation: () => list().then(() => distribution.life?.()),
     leave: (members) => distribution.leave(members),
     stay: async () => await distribution.stay?.(),
   }

@@ -12,6 +12,7 @@ export type Driver = NodeDriver | ClusterDriver
 /** What both kinds have. `linksOf` rejects with `survey_unsupported` unless `canSurvey` is set. */
 interface BaseDriver extends Required<Pick<Distribution, 'self' | 'connect' | 'disconnect' | 'linksOf' | 'close'>> {
   readonly canSurvey: boolean
+  /** Only the loop may call it: each drop is reported once. */
   report(): Promise<ConnectionReport>
   /** Yields whenever `report` may have changed, until `signal` aborts. */
   readonly changes: (signal: AbortSignal) => AsyncIterable<unknown>
@@ -32,6 +33,8 @@ export interface NodeDriver extends BaseDriver {
   address(): HostPort | undefined
   /** Differs at each start of the node. Undefined if that is not known. */
   incarnation(): number | undefined
+  /** As `incarnation`, after reaching the node. Rejects if it is down. */
+  askIncarnation(): Promise<number | undefined>
   /** Takes the node out of the cluster. `members` are the connected nodes that belong to it. */
   leave(members: readonly NodeName[]): Promise<void>
   /** Lets peers connect to the node again after `leave`. Never rejects. */

@@ -5,10 +5,12 @@ import type { Log } from '../../runtime/log.ts'
 import { createStream } from '../../runtime/stream.ts'
 import { type MemberNode, type StartedMember, startMember, transportOf } from '../../beam/member.ts'
 import { atom, tuple } from '../../beam/etf/term.ts'
+import { reasonOfChange } from '../../beam/nodedown-reason.ts'
 import { describeError } from '../../core/common/error.ts'
 import { withCookieOrigin } from '../config/cookie-origin.ts'
 import type { Distribution, LinkChange, NodeDistribution } from './distribution.ts'
 import { askCreation } from './erlang/creation.ts'
+import { createDropLog, DROP_LOG, type WithDropLog } from './erlang/drop-log.ts'
 import { AGENT_PROCESS, type Intent, readNotice } from './erlang/leave-notices.ts'
 import { namesOf, notConnectedError, type PeerLinks } from './erlang/peer-links.ts'
 import { createCheckedNotices } from './erlang/restarts.ts'
@@ -52,6 +54,8 @@ export function distributionOf(given: MemberNode): Distribution {
     Date.now,
     async (peer, address) => transport && (await askCreation(peer, { ...transport, ...address })),
   )
+  const drops = createDropLog()
+  const internal: WithDropLog = { [DROP_LOG]: drops }
   let intent: Intent = 'stays'
 
   /** Sends this node's intent to peers. erlang/leave-notices.ts explains the protocol. */
@@ -94,6 +98,7 @@ export function distributionOf(given: MemberNode): Distribution {
   }
 
   return {
+    ...internal,
     self: node.name,
     names: 'erlang',
     // A peer that knows this address does not have to ask epmd for the port.
@@ -125,7 +130,12 @@ export function distributionOf(given: MemberNode): Distribution {
       const { wake, read } = createStream(() => queue.shift(), signal)
       const unregister = startAgentProcess()
       const off = node.onLink((change) => {
-        if (change.up) announce([change.node])
+        const reason = reasonOfChange(change)
+        if (reason !== undefined) drops.noteDown(change.node, reason)
+        if (change.up) {
+          drops.noteUp(change.node)
+          announce([change.node])
+        }
         queue.push(change)
         wake()
       })

@@ -70,7 +70,7 @@ export async function openSources(config: Config, options: SourcesOptions): Prom
         followsTtl,
         self: ownNode(config, self),
         address: () => ofNode(driver())?.address(),
-        incarnation: async () => (await driver()?.report())?.incarnation,
+        incarnation: async () => await ofNode(driver())?.askIncarnation(),
         report: () => reportOn(topology),
         clock,
         log: events.logFor({ topology }),

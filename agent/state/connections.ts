@@ -2,7 +2,9 @@
 import { backoffMs } from '../../core/common/backoff.ts'
 import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import { traitsOf } from '../../core/model/dial-errors.ts'
-import type { ConnectionReport, ListPurpose, Thrown } from './inputs.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { describeDrop, recordDrop } from './drops.ts'
+import type { ConnectionReport, Drop, ListPurpose, Thrown } from './inputs.ts'
 import { isMember } from './members.ts'
 import { markAllLate } from './observations.ts'
 import { describeSilence } from './peers.ts'
@@ -33,7 +35,7 @@ export function recordList(
   state.connections.report = result
   state.connections.links = new Set(result.connected)
   recordFault(state, result.stale, turn)
-  emitConnectionChanges(state, turn)
+  emitConnectionChanges(state, turn, result.drops)
   emitSilence(state, result, turn)
   return result
 }
@@ -49,18 +51,35 @@ function showsNoNode(thrown: unknown): boolean {
  * Emits `nodeup` and `nodedown` for the members whose connection has changed. Connections of other nodes are not reported: each remote shell and each
  * diagnosis by another agent is one.
  */
-export function emitConnectionChanges({ connections, planState }: AgentState, turn: Turn): void {
+export function emitConnectionChanges(state: AgentState, turn: Turn, drops?: ConnectionReport['drops']): void {
+  const { connections, planState } = state
   const { links, reportedUp } = connections
+  // A connection can end and come back between two lists.
+  for (const [node, drop] of drops ?? []) {
+    if (reportedUp.has(node) && links.has(node)) emitNodedown(state, { node, drop }, turn)
+  }
   for (const node of links) {
     if (reportedUp.has(node) || !isMember(planState, node)) continue
     reportedUp.add(node)
     emit(turn, { type: 'nodeup', node, message: turn.role.words.nodeup })
   }
   for (const node of reportedUp) {
-    if (links.has(node)) continue
-    reportedUp.delete(node)
-    emit(turn, { type: 'nodedown', node, message: turn.role.words.nodedown })
+    if (!links.has(node)) emitNodedown(state, { node, drop: drops?.get(node) }, turn)
   }
+  for (const node of connections.drops.byNode.keys()) {
+    if (!reportedUp.has(node) && !isMember(planState, node)) connections.drops.byNode.delete(node)
+  }
+}
+
+function emitNodedown(state: AgentState, { node, drop }: { node: NodeName; drop: Drop | undefined }, turn: Turn): void {
+  const { report, reportedUp, drops } = state.connections
+  const hasLeft = report?.leaveNotices[node] !== undefined || report?.ended.has(node) === true
+  const isExpected = hasLeft || state.leave.request !== undefined
+  reportedUp.delete(node)
+  recordDrop(drops, node, { drop: drop ?? { reason: 'unknown' }, isExpected, now: turn.now })
+  const { nodedown } = turn.role.words
+  if (drop === undefined) emit(turn, { type: 'nodedown', node, message: nodedown })
+  else emit(turn, { type: 'nodedown', node, reason: drop.reason, message: `${nodedown}: ${describeDrop(drop)}` })
 }
 
 /** A node that has left the mesh has a `nodedown` instead. While the report is stale, all nodes are silent, and that has its own event. */

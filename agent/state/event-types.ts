@@ -12,6 +12,8 @@ export type AgentEvent =
       node?: NodeName
       /** The code of the error that the event reports. */
       code?: string
+      /** For `nodedown`: OTP's `nodedown_reason`, such as `net_tick_timeout`. Absent if it is not known. */
+      reason?: string
       /** For `partition_healed`: the nodes of each side, and for how many ms the controller saw them apart. */
       sides?: NodeName[][]
       durationMs?: number

@@ -6,6 +6,7 @@ import type { Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Plan } from '../../core/plan/types.ts'
 import type { DialFailure } from './agent-plan.ts'
+import type { DropHistory } from './drops.ts'
 import type { EpmdNames, Reach } from './reach.ts'
 import type { Role } from './role.ts'
 
@@ -28,6 +29,7 @@ export interface Facts {
   readonly silent?: ReadonlyMap<NodeName, number> | undefined
   /** At a controller: the nodes that have shut down in order. */
   readonly ended?: ReadonlySet<NodeName> | undefined
+  readonly drops?: DropHistory | undefined
   /** The peers whose last dial failed. */
   readonly failures?: ReadonlyMap<NodeName, FailedDial> | undefined
   /** Set if no node is dialled again, as in `rollcall plan`. Each node that is not connected then counts as failing. */

@@ -145,6 +145,16 @@ export interface ConnectionReport extends UnexpectedNodes {
   readonly ended: ReadonlySet<NodeName>
   /** At a controller: the nodes that have sent a leave notice, and that it no longer watches. */
   readonly departed?: readonly NodeName[]
+  /** The nodes that have lost their connection since the last report. They may have a new one already. */
+  readonly drops?: ReadonlyMap<NodeName, Drop> | undefined
+}
+
+/** Why a node has lost its connection. */
+export interface Drop {
+  /** OTP's `nodedown_reason`, such as `net_tick_timeout`. */
+  readonly reason: string
+  /** At a controller: the node at the other end of that connection. */
+  readonly peer?: NodeName
 }
 
 /** The nodes of a plan. */

@@ -6,6 +6,7 @@ import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import type { DisconnectReason, HoldReason } from '../../core/plan/types.ts'
 import type { State } from '../../core/plan/state.ts'
 import type { AgentPlan, DialFailure } from './agent-plan.ts'
+import type { LastDisconnect } from './drops.ts'
 import type { Facts, UnnamedAddress } from './facts.ts'
 import { addressesIn, membersOf } from './members.ts'
 
@@ -51,6 +52,8 @@ export interface PeerReport {
   silentSince?: number
   /** Why the last dial failed. Absent for a connected peer. */
   lastError?: DialFailure
+  /** Absent if it has not lost its connection since the agent started. */
+  lastDisconnect?: LastDisconnect
   /** Set for a connected peer that is missing from its sources, or that they report as leaving. */
   removal?: PendingRemoval
   /** The topologies that it belongs to. Absent if there is only one. */

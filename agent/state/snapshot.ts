@@ -16,6 +16,7 @@ import type { ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import { type AgentPlan, withOutcomes } from './agent-plan.ts'
+import { withLastDisconnect } from './drops.ts'
 import type { Facts, Sighting, Sightings, UnnamedAddress } from './facts.ts'
 import { describeConnected } from './formation.ts'
 import { judgeGroups } from './groups.ts'
@@ -81,7 +82,9 @@ export function snapshotOf(facts: Facts): Snapshot {
   const connections = unknownIf(facts.linksError ?? (facts.links === undefined ? NO_PLAN : undefined)) ?? TRUE
   const decided = facts.plan && withOutcomes(facts.plan, facts.failures, facts.disputes)
   const retired = retiredNodes(facts)
-  const peers = peersOf(decided, links, facts.silent).filter(({ node }) => !retired.has(node))
+  const peers = peersOf(decided, links, facts.silent)
+    .filter(({ node }) => !retired.has(node))
+    .map((peer) => withLastDisconnect(peer, facts))
   const roster = { peers, unnamed }
   const expected = expectedMembers(peers, facts)
   const members = viewMembers(peers, { expected, connections, facts })

@@ -7,6 +7,7 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import type { plan } from '../../core/plan/plan.ts'
 import type { State } from '../../core/plan/state.ts'
 import type { DisconnectReason, Plan, PlanInput } from '../../core/plan/types.ts'
+import { createDropHistory, type DropHistory } from './drops.ts'
 import type { AgentEvent } from './event-types.ts'
 import {
   type Facts,
@@ -91,6 +92,7 @@ export interface ConnectionState {
   /** The nodes whose last event was `nodeup`, and those whose last event was `node_silent`. */
   readonly reportedUp: Set<NodeName>
   reportedSilent: ReadonlySet<NodeName>
+  readonly drops: DropHistory
 }
 
 /** dials.ts */
@@ -236,6 +238,7 @@ export function createState({ node, topologies }: Pick<Config, 'node' | 'topolog
       isNodeDown: undefined,
       reportedUp: new Set(),
       reportedSilent: new Set(),
+      drops: createDropHistory(),
     },
     dials: {
       running: new Map(),
@@ -288,6 +291,7 @@ export function factsOf(state: Readonly<AgentState>, { config, role, now, groupO
     // While all nodes are silent, the connections are unknown, and each node keeps its last known state.
     silent: report?.stale === undefined ? report?.silent : undefined,
     ended: report?.ended,
+    drops: state.connections.drops,
     failures: state.dials.failures,
     disputes: new Map(disputed.map(([node, { retryAt }]) => [node, retryAt])),
     wasFormed: new Set(onceFormed.map(([topology]) => topology)),

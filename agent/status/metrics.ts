@@ -174,6 +174,11 @@ export function metricsOf(view: StatusView): Metric[] {
     gauge('trouble', 'Ongoing problems, by the type of the event that began each.', by('type', view.events.troubles())),
     counter('dial_failures_total', 'Failed dials, by error code.', by('code', view.dialFailures())),
     counter(
+      'disconnects_total',
+      "Members that lost their connection, by OTP's nodedown_reason.",
+      by('reason', view.disconnects()),
+    ),
+    counter(
       'boot_calls_total',
       'Calls of booting nodes, by result. Only at a controller with boot.',
       by('result', Object.entries(boot?.calls ?? {})),

@@ -2,6 +2,8 @@
 import type { ErrorInfo } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
 import type { Plan } from '../../core/plan/types.ts'
+import { describeDuration } from '../../core/schema/duration.ts'
+import { describeDrop, type LastDisconnect, RECENT_DROPS_MS } from '../state/drops.ts'
 import type { UnexpectedNodes } from '../state/inputs.ts'
 import type { GroupReport } from '../state/agent-plan.ts'
 import type { PeerReport } from '../state/peers.ts'
@@ -42,6 +44,13 @@ export function describeReason({ reason, until }: { reason: StepReason; until?: 
 export function describeRemoval({ removal }: PeerReport, now: number): string | undefined {
   if (removal === undefined) return undefined
   return `${removal.step === 'hold' ? 'removal on hold' : 'being removed'}: ${describeReason(removal, now)}`
+}
+
+/** Says when and why a peer last lost its connection: `12 s ago (net_tick_timeout), 3 times in 10 min`. */
+export function describeLastDisconnect(last: LastDisconnect, now: number): string {
+  const repeats = last.recentCount > 1 ? `, ${last.recentCount} times in ${describeDuration(RECENT_DROPS_MS)}` : ''
+  const reason = last.reason === 'unknown' ? 'reason unknown' : describeDrop(last)
+  return `${describeDuration(now - last.at)} ago (${reason})${repeats}`
 }
 
 /** Describes the state of a group without its name, for `status` and the page. */

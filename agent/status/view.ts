@@ -11,6 +11,8 @@ export interface StatusView {
   readonly events: Pick<Events, 'counts' | 'troubles' | 'recent' | 'stream'>
   /** How many dials have failed since the start, by error code. */
   dialFailures(): ReadonlyMap<string, number>
+  /** How many members have lost their connection since the start, by reason. */
+  disconnects(): ReadonlyMap<string, number>
   /** The calls of booting nodes. Undefined without `boot`. */
   bootCalls(): BootStats | undefined
   /** Whether a source has listed a node since the agent started. */

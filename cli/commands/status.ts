@@ -9,6 +9,7 @@ import { describeLookup } from '../../agent/status/describe-source.ts'
 import {
   CONFIG_CHANGED,
   describeGroup,
+  describeLastDisconnect,
   describeRemoval,
   describeUnexpectedNodes,
   mentions,
@@ -36,6 +37,7 @@ import { functionStatus } from './function-status.ts'
 // Together with the sources, these fit on one screen. `--json` has everything.
 const MAX_CONNECTED = 5
 const MAX_OTHERS = 15
+const MAX_DISCONNECTS = 5
 const MAX_EVENTS = 8
 // The sort order: pairs that cannot connect (0), refusals, other missing peers (2), pending removals.
 const RANKS: Partial<Record<PeerConnectionState, number>> = { refused: 1, connected: 3 }
@@ -79,6 +81,7 @@ export function describeStatus(agent: AgentStatus): string[] {
     ...describePeers(peers, { now: at, role: roleOf(agent.controller), groups }),
     ...describeUnnamed(agent),
     ...describeUnexpectedNodes(agent).map(({ message }) => message),
+    ...describeDisconnects(agent),
     ...(events.length === 0 ? [] : ['', 'recent events']),
     ...events
       .slice(0, MAX_EVENTS)
@@ -156,6 +159,20 @@ function describePeers(
       `  ${peer.state.padEnd(9)}  ${peer.node.padEnd(width)}  ${describeRemoval(peer, now) ?? describeDialError(peer, now)}`.trimEnd(),
     ),
     ...andMore(peers.length - unchosen - shown.length),
+  ]
+}
+
+/** The newest come first. */
+function describeDisconnects({ peers, at: now }: AgentStatus): string[] {
+  const all = peers.flatMap(({ node, lastDisconnect }) => (lastDisconnect ? { node, ...lastDisconnect } : []))
+  if (all.length === 0) return []
+  const shown = all.toSorted((one, other) => other.at - one.at).slice(0, MAX_DISCONNECTS)
+  const width = Math.max(...shown.map(({ node }) => node.length))
+  return [
+    '',
+    'last disconnects',
+    ...shown.map((last) => `  ${last.node.padEnd(width)}  ${describeLastDisconnect(last, now)}`),
+    ...andMore(all.length - shown.length),
   ]
 }
 

@@ -16,6 +16,7 @@ import { CONFIG_CHANGED, describeRemoval, describeUnexpectedNodes } from '../../
 import type { AgentStatus } from '../../agent/status/status.ts'
 import { isStaleSocket } from '../shared/running-agent.ts'
 import { attempt, type CheckContext, type CheckResult, failed, passed, warned, failedWith } from './check.ts'
+import { describeFlapping } from './disconnects.ts'
 
 // A clock is corrected by less than this in normal operation.
 const CLOCK_TOLERANCE_MS = 5_000
@@ -47,6 +48,7 @@ export async function checkAgent(
     ),
     ...(health.status !== 'true' && missing.length === 0 ? [failedWith(health)] : []),
     ...describeCluster(running),
+    ...describeFlapping(running),
     ...(paused ? [warned('The agent is paused, so no connections change. Run rollcall resume.', 'paused')] : []),
     ...stateFile,
   ]

@@ -16,6 +16,7 @@ import { describeUnexpectedNodes } from '../../agent/status/sentences.ts'
 import { checkBoot } from './boot.ts'
 import { type CheckContext, type CheckResult, describeNextDial, failed, passed, warned, failedWith } from './check.ts'
 import { describeClocks } from './clock.ts'
+import { describeTickTimes } from './disconnects.ts'
 import { checkRings } from './hash-rings.ts'
 import { type NodeView, viewNodes } from './node-views.ts'
 import { startHelpFor, type StartHelp } from './start-help.ts'
@@ -107,6 +108,7 @@ export async function checkListedNodes(
       ),
       ...(beam.boot === undefined ? [] : checkBoot(new Map(boots), beam.boot)),
       ...describeClocks(seen),
+      ...[...Map.groupBy(seen, ({ node }) => groupOf(node)).values()].flatMap(describeTickTimes),
     ],
     start: startHelpFor(unready, {
       beam,

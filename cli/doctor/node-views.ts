@@ -4,6 +4,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { atom, textOf } from '../../beam/etf/term.ts'
 import { call, evaluate } from '../../beam/rpc.ts'
+import { readTickTime } from '../../beam/tick-time.ts'
 import { epmdOf } from '../../agent/distributions/erlang/diagnosis.ts'
 import { wireNames } from '../../agent/distributions/erlang/identity.ts'
 import { ALL_LINKS, type LinkType, readHiddenFlag, readLinks } from '../../agent/distributions/erlang/link-types.ts'
@@ -24,6 +25,8 @@ export type NodeView =
       readonly rings: readonly string[]
       /** How far its clock is ahead of this machine's, in ms. */
       readonly aheadMs: number
+      /** Its `net_ticktime`. */
+      readonly tickSeconds: number | undefined
       /** What it does at boot. Only with `checksBoot`, if the config has `boot`. */
       readonly boot: BootView | undefined
     }
@@ -73,9 +76,10 @@ export async function viewNodes(
         ])
         // The node responded between these two instants.
         const aheadMs = Number(time) - (before + Date.now()) / 2
-        const [links, hidden, rings, boot] = await Promise.all([
+        const [links, hidden, tickTime, rings, boot] = await Promise.all([
           evaluate(connection, ALL_LINKS, {}, limits),
           call(connection, 'init', 'get_argument', [atom('hidden')], limits),
+          call(connection, 'net_kernel', 'get_net_ticktime', [], limits),
           findRings(connection, limits),
           checksBoot && beam.boot !== undefined ? viewBoot(connection, beam.boot, limits) : undefined,
         ])
@@ -85,6 +89,7 @@ export async function viewNodes(
           isHidden: readHiddenFlag(hidden),
           rings,
           aheadMs,
+          tickSeconds: readTickTime(tickTime),
           boot,
         }
       } finally {

@@ -23,6 +23,7 @@ import { missingDistributionError } from '../shared/load-config.ts'
 import type { Plan } from '../../core/plan/types.ts'
 import { type CheckContext, type CheckResult, failed, passed } from './check.ts'
 import { checkClocks } from './clock.ts'
+import { checkTickTimes } from './disconnects.ts'
 import { checkRings, findRings } from './hash-rings.ts'
 
 /** The state of the local node. */
@@ -193,12 +194,14 @@ async function inspectNode(connection: Connection, beam: BeamConfig) {
     call(connection, 'erlang', 'nodes', []),
     findRings(connection),
   ])
+  const peers = namesOf(visible)
+  const comparisons = await Promise.all([checkClocks(connection, peers), checkTickTimes(connection, peers)])
   return {
     release: textOf(release),
     links,
     results: [
       ...checkRings(rings, { name: sidecarNames(beam, connection.peer)[0], option: 'distribution.beam.name' }),
-      ...(await checkClocks(connection, namesOf(visible))),
+      ...comparisons.flat(),
     ],
   }
 }

@@ -172,6 +172,7 @@ export function createFakeView(given: Partial<FakeView> = {}): FakeView {
       return snapshotOf({ ...this, plan, failures })
     },
     dialFailures: () => new Map(),
+    disconnects: () => new Map(),
     bootCalls: () => undefined,
     hasListed: () => false,
     isConfigChanged: () => false,

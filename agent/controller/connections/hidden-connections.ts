@@ -28,6 +28,8 @@ interface HiddenConnectionOptions {
   readonly connector: Connector
   /** Called when a handshake shows that a node has restarted. */
   readonly onRestart: (node: NodeName) => void
+  /** Called when a node reports the end of its connection to a peer. */
+  readonly onNodedown: (node: NodeName, peer: NodeName, reason: string) => void
 }
 
 type DialReason = Extract<Link, { phase: 'dialling' }>['reason']
@@ -40,7 +42,7 @@ const OPEN_TIMEOUT_MS = 60_000
 /** Creates the hidden connections for the records of a table, and redials them until the controller closes. */
 export function createHiddenConnections(context: ClusterContext, options: HiddenConnectionOptions) {
   const { table, cookies, settings, clock, signal } = context
-  const { connector, onRestart } = options
+  const { connector, onRestart, onNodedown } = options
   const { records, views } = table
 
   async function redialWhenDue(): Promise<void> {
@@ -100,7 +102,10 @@ export function createHiddenConnections(context: ClusterContext, options: Hidden
           noteHandshake(record, handshake)
         },
         onGivenUp: () => table.update(record, { isGivenUp: true }),
-        onChange: (peer) => table.noteReport(record, peer),
+        onChange(peer, nodedownReason) {
+          if (peer !== undefined && nodedownReason !== undefined) onNodedown(record.node, peer, nodedownReason)
+          table.noteReport(record, peer)
+        },
         onHeartbeat: () => table.noteHeard(record),
         onEnd() {
           if (phase === 'open') table.noteEnded(record)

@@ -17,6 +17,7 @@ import {
   readHiddenFlag,
   readLinks,
 } from '../../distributions/erlang/link-types.ts'
+import { readReason } from '../../distributions/erlang/drop-log.ts'
 import { AGENT_PROCESS } from '../../distributions/erlang/leave-notices.ts'
 import { PREFLIGHT_FUN, RULES_FUN } from '../../distributions/erlang/preflight.ts'
 import { onShutdown } from '../../distributions/erlang/shutdown.ts'
@@ -39,7 +40,7 @@ interface ControllerWatcher {
 /** The listeners for a watcher's reports. */
 export interface WatcherListeners {
   /** Called when the connection to `peer` has changed, or without a peer when something else has. */
-  readonly onChange: (peer?: NodeName) => void
+  readonly onChange: (peer?: NodeName, nodedownReason?: string) => void
   /** Called for each response to a `heartbeat` message. */
   readonly onHeartbeat: () => void
 }
@@ -68,7 +69,7 @@ const WATCHER = `
   Preflight = ${PREFLIGHT_FUN},
   Rules = ${RULES_FUN},
   SyncGlobal = ${SYNC_GLOBAL},
-  ok = net_kernel:monitor_nodes(true, [{node_type, all}]),
+  ok = net_kernel:monitor_nodes(true, [{node_type, all}, nodedown_reason]),
   Is = fun(Key, Value) -> application:get_env(kernel, Key) =:= {ok, Value} end,
   PreventsPartitions = not Is(connect_all, false) andalso Is(prevent_overlapping_partitions, true),
   LinkType = ${LINK_TYPE},
@@ -108,7 +109,7 @@ const WATCHER = `
   Start = fun(From, Job, Arguments) -> catch spawn_link(fun() -> gen:reply(From, catch apply(Job, Arguments)) end) end,
   Receive = fun
     ({nodeup, Node, Info}) -> Agent ! {up, Node, LinkType(Node, proplists:get_value(node_type, Info))};
-    ({nodedown, Node, _}) -> ReportStop(), Agent ! {down, Node};
+    ({nodedown, Node, Info}) -> ReportStop(), Agent ! {down, Node, proplists:get_value(nodedown_reason, Info)};
     ({'DOWN', _, process, _, _}) -> Claim();
     ({'$gen_call', From, {preflight, Arguments}}) -> Start(From, Preflight, Arguments);
     ({'$gen_call', From, {sync_global, Arguments}}) -> Start(From, SyncGlobal, Arguments);
@@ -164,7 +165,7 @@ export async function startWatcher(
     } else if (isAtom(subject)) {
       if (isAtom(kind, 'up') && isAtom(third)) links.set(subject.name, third.name as LinkType)
       else links.delete(subject.name)
-      onChange(subject.name)
+      onChange(subject.name, isAtom(kind, 'down') ? readReason(third) : undefined)
     }
   }
 

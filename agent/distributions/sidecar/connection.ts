@@ -13,6 +13,7 @@ import type { Term } from '../../../beam/etf/term.ts'
 import { showTerm } from '../../../beam/rpc.ts'
 import { adoptTickTime } from '../../../beam/tick-time.ts'
 import type { LinkChange } from '../distribution.ts'
+import { createDropLog, readReason } from '../erlang/drop-log.ts'
 import type { Identity, IdentityDialOptions } from '../erlang/identity.ts'
 import type { Intent } from '../erlang/leave-notices.ts'
 import { onShutdown, warnOfCrash } from '../erlang/shutdown.ts'
@@ -35,6 +36,8 @@ interface SidecarConnectionOptions {
 
 // A node boots in about a second, and the cluster is formed only when its last node is there. So the agent retries often at first.
 const BOOTING = { everyMs: 100, forMs: 10_000 }
+// A node drops a peer from nodes() a moment before it sends the `nodedown`.
+const REPORT_MS = 250
 const RECONNECT = { baseMs: 500, maxMs: 5_000 }
 
 /** Creates the connection of a sidecar to its node. It opens on the first call of `connection` or `changes`. */
@@ -43,6 +46,7 @@ export function createSidecarConnection(options: SidecarConnectionOptions) {
   const ending = new AbortController()
   const links = new Set<NodeName>()
   const subscribers = new Set<(change: LinkChange) => void>()
+  const drops = createDropLog()
   let current: Connection | undefined
   let opening: Promise<Connection> | undefined
   let watcher: NodeWatcher | undefined
@@ -99,6 +103,7 @@ export function createSidecarConnection(options: SidecarConnectionOptions) {
   }
 
   function onChange(change: LinkChange, reason: Term | undefined): void {
+    if (!change.up) drops.noteDown(change.node, readReason(reason))
     publish(change)
     if (reason !== undefined) log.debug({ node: change.node, reason: showTerm(reason) }, 'connection to a peer ended')
   }
@@ -106,6 +111,7 @@ export function createSidecarConnection(options: SidecarConnectionOptions) {
   function publish(change: LinkChange): void {
     const { node, up } = change
     if (up && !links.has(node)) onUp(node)
+    if (up) drops.noteUp(node)
     if (up) links.add(node)
     else links.delete(node)
     notifyAll(change)
@@ -172,6 +178,23 @@ export function createSidecarConnection(options: SidecarConnectionOptions) {
   return {
     connection,
     changes,
+    drops,
+
+    /** Waits until the watcher has reported the end of each connection that is not in this list, with its reason. */
+    async untilReported(connected: readonly NodeName[]): Promise<void> {
+      const present = new Set(connected)
+      const ended = new Set([...links].filter((node) => !present.has(node)))
+      if (ended.size === 0) return
+      const done = new AbortController()
+      const subscriber = ({ node }: LinkChange) => {
+        ended.delete(node)
+        if (ended.size === 0) done.abort()
+      }
+      subscribers.add(subscriber)
+      await clock.sleep(REPORT_MS, done.signal)
+      subscribers.delete(subscriber)
+    },
+
     /** The creation of the node, which differs at each of its starts. Undefined before the first connection. */
     creation: () => creation,
 

@@ -18,6 +18,7 @@ import { withDeadline } from '../../../runtime/with-timeout.ts'
 import { createDiagnosis, epmdOf } from '../erlang/diagnosis.ts'
 import type { NodeDistribution } from '../distribution.ts'
 import { askForLinks, namesOf, notConnectedError } from '../erlang/peer-links.ts'
+import { DROP_LOG, type WithDropLog } from '../erlang/drop-log.ts'
 import { createEvictions } from '../erlang/evictions.ts'
 import { createIdentity, type WireNames, wireNames } from '../erlang/identity.ts'
 import { readHiddenFlag } from '../erlang/link-types.ts'
@@ -55,7 +56,7 @@ export function sidecarNames({ name }: Pick<BeamConfig, 'name'>, self: NodeName)
  * Creates the distribution of a sidecar for the BEAM node `self`. `close` leaves the node's connections as they are. While the node is down, every
  * call throws the cause.
  */
-export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDistribution {
+export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDistribution & WithDropLog {
   const { self, log, clock = systemClock, env = process.env, isPartial = false } = seams
   const { cookie, port, tls } = config
   const names = sidecarNames(config, self)
@@ -154,6 +155,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
 
   async function list(): Promise<NodeName[]> {
     const result = await run(config.list ?? ['erlang', 'nodes', 'connected'], [])
+    if (config.list === undefined) await sidecar.untilReported(namesOf(result))
     return namesOf(result).filter((node) => !names.includes(node))
   }
 
@@ -183,7 +185,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
     self,
     list,
     // With a custom `list` function, such as Partisan's, the cluster does not use the BEAM's connections.
-    ...(config.list === undefined && { linksOf }),
+    ...(config.list === undefined && { linksOf, [DROP_LOG]: sidecar.drops }),
 
     async connect(node, { signal }) {
       leaveNotices.noteDial(node)
