@@ -156,14 +156,13 @@ export function createStateWriter(
 
   /** Writes one at a time, so that an older state cannot replace a newer one. */
   function write(): Promise<void> {
-    lastWrite = lastWrite.then(writeOffered)
+    const state = offered
+    offered = undefined
+    if (state !== undefined) lastWrite = lastWrite.then(() => writeAndReport(state))
     return lastWrite
   }
 
-  async function writeOffered(): Promise<void> {
-    const state = offered
-    offered = undefined
-    if (state === undefined) return
+  async function writeAndReport(state: StoredState): Promise<void> {
     try {
       await writeState(file, isPaused ? { ...state, paused: true } : state)
       if (failing) emitEvent(log, { type: 'state_written', file }, 'state file can be written again')
