@@ -16,7 +16,7 @@
 // - The check that a node responds: `net_kernel`'s `is_auth` request.
 // - The probe: `auth:get_cookie/1`, `net_kernel:allowed/0`, `connecttime/0` and `epmd_module/0`, the `ssl_dist_opts` table, and the `erl_dist` TLS option.
 // - The probe's fallback, and closing stale connections through a member: `net_kernel:hidden_connect_node/1`.
-// - Boot calls: `global:sync/1`.
+// - Boot calls and `rollcall_joined`: `global:sync/1`.
 // - `rollcall doctor`: the `net_sup_dynamic` child of `kernel_sup`.
 import type { BeamConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
@@ -135,7 +135,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
   void sendHeartbeats(context)
   const joins = createJoins(context, reportPartitions)
   const connected = createConnectedNodes(context, { connections, joins, known, addressOf })
-  const marks = createJoinedMarks(context)
+  const marks = createJoinedMarks(context, { log, onChange: noteChange })
 
   function reportPartitions(group: NodeGroup): void {
     const { sides, healed } = reviewSides(group, clock.now())
@@ -214,6 +214,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
           ...unlistedPeers(views.values(), (node) => records.has(node)),
           ...(bootCalls?.unlisted() ?? []),
         ].sort(),
+        unsynced: namesWhere(({ sync }) => sync?.isOverdue).sort(),
         hidden: namesWhere(({ node }) => views.get(node)?.isHidden).sort(),
       }
     },
@@ -293,7 +294,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
 
     async close() {
       // A round of `once` ends right after its last plan.
-      await Promise.all([...records.values()].flatMap(({ marking }) => marking ?? []))
+      await marks.finish()
       ending.abort()
     },
   }

@@ -9,7 +9,7 @@
 //
 // The sources' lists and the plan's dials are in the loop's state, and what follows from several records is in cluster-facts.ts. A leave notice outlasts
 // the record (erlang/leave-notices.ts), and the scan of an address precedes it (names/host-scan.ts).
-import { isPersistent } from '../../core/model/dial-errors.ts'
+import { isPersistent, traitsOf } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { BootCaller } from '../../beam/boot-listener.ts'
 import type { LocalNode } from '../../beam/channel.ts'
@@ -68,6 +68,13 @@ export interface PartitionSide {
   readonly since: number
   /** Whether the controller saw it separate from another side. */
   readonly wasSeenToSplit: boolean
+}
+
+/** A `global:sync` in progress. */
+interface SyncProgress {
+  readonly members: readonly NodeRecord[]
+  readonly isOverdue: boolean
+  readonly cancel: () => void
 }
 
 /** The last boot call of a node. */
@@ -132,6 +139,8 @@ export interface NodeProgress {
   readonly removal?: Promise<void> | undefined
   /** Resolves when the attempt to set `rollcall_joined` has ended. */
   readonly marking?: Promise<void> | undefined
+  /** The `global:sync` that this attempt waits for. */
+  readonly sync?: SyncProgress | undefined
   readonly boot?: BootProgress | undefined
 }
 
@@ -220,4 +229,9 @@ function isUnseen({ runningAt, link, failure }: NodeRecord): boolean {
 /** Whether a node's applications may be running. Those of a held boot caller have not started. */
 export function mayBeRunning(record: NodeRecord): boolean {
   return reachOfRecord(record) !== 'stopped' && !isUnseen(record) && !record.boot?.isHeld
+}
+
+/** A JavaScript node fails the controller's first call. It has no `global` to sync with. */
+export function hasGlobal({ failure }: NodeRecord): boolean {
+  return traitsOf(failure?.code).cause !== 'not_erlang'
 }

@@ -4,7 +4,7 @@ import type { PlanEvent } from '../../core/plan/types.ts'
 
 /** An event, as listeners and the log receive it. `type` is stable across versions. docs/reference/monitoring.md lists all types. */
 export type AgentEvent =
-  | PlanEvent
+  | (PlanEvent & { reason?: undefined })
   | {
       type: Exclude<keyof typeof EVENT_LEVELS, PlanEvent['type']>
       topology?: string

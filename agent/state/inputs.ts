@@ -145,6 +145,8 @@ export interface ConnectionReport extends UnexpectedNodes {
   readonly ended: ReadonlySet<NodeName>
   /** At a controller: the nodes that have sent a leave notice, and that it no longer watches. */
   readonly departed?: readonly NodeName[]
+  /** At a controller: the connected nodes that have not joined, because their `global:sync` hangs. */
+  readonly unsynced?: readonly NodeName[]
   /** The nodes that have lost their connection since the last report. They may have a new one already. */
   readonly drops?: ReadonlyMap<NodeName, Drop> | undefined
 }

@@ -70,6 +70,7 @@ export interface Snapshot extends Roster, Readiness {
   /** Nodes that an operator should know about: see {@link Facts}. */
   readonly unlisted: readonly NodeName[]
   readonly hidden: readonly NodeName[]
+  readonly unsynced: readonly NodeName[]
   readonly isSelfUnlisted: boolean
   readonly allConnected: Condition
 }
@@ -111,6 +112,7 @@ export function snapshotOf(facts: Facts): Snapshot {
     sightings,
     unlisted,
     hidden,
+    unsynced: facts.unsynced ?? [],
     isSelfUnlisted: plan !== undefined && !plan.leave && isSelfUnlisted(plan.state),
     ...readiness,
     allConnected:

@@ -305,5 +305,6 @@ export function factsOf(state: Readonly<AgentState>, { config, role, now, groupO
     unnamed: unnamedIn(state.observations.scanned.values()),
     unlisted: report?.unlisted,
     hidden: report?.hidden,
+    unsynced: report?.unsynced,
   }
 }

@@ -69,8 +69,9 @@ const SELF_UNLISTED = {
 export function describeUnexpectedNodes({
   unlisted = [],
   hidden = [],
+  unsynced = [],
   selfUnlisted = false,
-}: Partial<UnexpectedNodes> & { selfUnlisted?: boolean } = {}): ErrorInfo[] {
+}: Partial<UnexpectedNodes> & { unsynced?: readonly string[] | undefined; selfUnlisted?: boolean } = {}): ErrorInfo[] {
   const warnings = [
     {
       code: 'not_listed',
@@ -82,9 +83,16 @@ export function describeUnexpectedNodes({
       nodes: hidden,
       message: `Running with -hidden: ${listNames(hidden)}. Other nodes do not have such a node in nodes(), global or pg.`,
     },
+    { code: 'not_joined', nodes: unsynced, message: describeUnsynced(unsynced) },
   ]
   const others = warnings.filter(({ nodes }) => nodes.length > 0).map(({ code, message }) => ({ code, message }))
   return selfUnlisted ? [SELF_UNLISTED, ...others] : others
+}
+
+/** The warning for nodes whose `global:sync` hangs. */
+export function describeUnsynced(nodes: readonly string[]): string {
+  const advice = 'Check whether a member is dead or hangs. If none does, restart the node.'
+  return `Connected, but not joined, because global:sync has not ended: ${listNames(nodes)}. ${advice}`
 }
 
 /** Whether a message has this node's name, and not just a longer one that contains it. */

@@ -43,6 +43,8 @@ export interface AgentStatus {
   unlisted?: readonly NodeName[]
   /** At a controller: listed nodes that run with `-hidden`. Absent if there are none. */
   hidden?: readonly NodeName[]
+  /** At a controller: connected nodes whose `global:sync` hangs. Absent if there are none. */
+  unsynced?: readonly NodeName[]
   /** A source listed this node earlier, and none does any more. */
   selfUnlisted?: true
   /** The last events, the newest first. */
@@ -51,7 +53,7 @@ export interface AgentStatus {
 
 /** Renders the status of an agent. */
 export function statusOf(snapshot: Snapshot, events: readonly RecentEvent[]): AgentStatus {
-  const { at, self, role, plan, error, causes, peers, unnamed, unlisted, hidden } = snapshot
+  const { at, self, role, plan, error, causes, peers, unnamed, unlisted, hidden, unsynced } = snapshot
   const groups = plan?.groups ?? []
   return {
     at,
@@ -69,6 +71,7 @@ export function statusOf(snapshot: Snapshot, events: readonly RecentEvent[]): Ag
     ...(groups.length > 1 && { groups }),
     ...(unlisted.length > 0 && { unlisted }),
     ...(hidden.length > 0 && { hidden }),
+    ...(unsynced.length > 0 && { unsynced }),
     ...(snapshot.isSelfUnlisted && { selfUnlisted: true }),
     events,
   }

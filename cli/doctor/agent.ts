@@ -71,8 +71,8 @@ function describeCluster(running: AgentStatus): CheckResult[] {
   return [
     ...formed,
     ...removals,
-    ...describeUnexpectedNodes({ selfUnlisted: running.selfUnlisted === true }).map(({ message, code }) =>
-      warned(message, code),
+    ...describeUnexpectedNodes({ unsynced: running.unsynced, selfUnlisted: running.selfUnlisted === true }).map(
+      ({ message, code }) => warned(message, code),
     ),
   ]
 }

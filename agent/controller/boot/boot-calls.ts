@@ -19,7 +19,6 @@
 import { isIP } from 'node:net'
 import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { hostOf, type NodeName } from '../../../core/model/node-name.ts'
-import { traitsOf } from '../../../core/model/dial-errors.ts'
 import type { BootCaller } from '../../../beam/boot-listener.ts'
 import { withDeadline } from '../../../runtime/with-timeout.ts'
 import type { BootRules } from '../../distributions/distribution.ts'
@@ -27,7 +26,7 @@ import type { PlannedMembers } from '../../state/inputs.ts'
 import { type JoinedMarks, notWithOthers } from '../joins/joined-marks.ts'
 import type { Joins } from '../joins/run-joins.ts'
 import { hasRunningPeer, connectedPeers, runningWithout } from '../cluster-facts.ts'
-import { type BootProgress, mayBeRunning, type NodeRecord } from '../node-record.ts'
+import { type BootProgress, hasGlobal, mayBeRunning, type NodeRecord } from '../node-record.ts'
 import type { ClusterContext } from '../node-table.ts'
 import type { NodeGroup } from '../node-group.ts'
 import type { NodeHandle } from '../node-handle.ts'
@@ -311,11 +310,6 @@ export function createBootCalls({ table, facts, settings, clock, signal }: Clust
         boot?.unlisted === 'overdue' && table.isInMesh(node) ? node : [],
       ),
   }
-}
-
-/** A JavaScript node fails the controller's first call. It has no `global` to sync with. */
-function hasGlobal({ failure }: NodeRecord): boolean {
-  return traitsOf(failure?.code).cause !== 'not_erlang'
 }
 
 /** A member that restarts or stops meanwhile makes a join fail without a broken pair. The caller then tries again. */

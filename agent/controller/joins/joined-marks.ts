@@ -1,15 +1,20 @@
 // Sets the persistent term `rollcall_joined`, for which applications wait before they start a singleton or join Mnesia. cluster-facts.ts defines
 // "joined".
 //
-// Invariant: a node without peers gets the term only after it has probed each listed node that the controller has never seen. The controller may be
-// the only one that is cut off.
+// Invariants:
+// - A node with peers gets the term only after it has exchanged its `global` names with them. Otherwise it could start
+//   a second singleton. The sync has no time limit, so a node gets the term as soon as its `global` works again.
+// - A node without peers gets the term only after it has probed each listed node that the controller has never seen.
+//   The controller may be the only one that is cut off.
 import { listNames } from '../../../core/common/excerpt.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
+import type { Log } from '../../../runtime/log.ts'
 import { withTimeout } from '../../../runtime/with-timeout.ts'
-import { expectedPeers, hasRunningPeer, isJoined } from '../cluster-facts.ts'
-import { handleOf, type NodeRecord, reachOfRecord } from '../node-record.ts'
-import { notResponding } from '../node-handle.ts'
+import { describeUnsynced } from '../../status/sentences.ts'
+import { connectedPeers, expectedPeers, hasRunningPeer, isJoined } from '../cluster-facts.ts'
+import { handleOf, hasGlobal, type NodeRecord, reachOfRecord } from '../node-record.ts'
+import { type NodeHandle, notResponding } from '../node-handle.ts'
 import type { ClusterContext } from '../node-table.ts'
 import { refreshCookies } from '../connections/cookie-rotation.ts'
 
@@ -18,9 +23,13 @@ export type JoinedMarks = ReturnType<typeof createJoinedMarks>
 
 // A running node responds to a probe within this time, also across an ocean. The first node of a cluster waits for it if a listed host is off.
 const PROBE_MS = 2_000
+// A sync usually takes milliseconds, and some seconds when dozens of nodes join at once.
+const OVERDUE_MS = 10_000
+// A driver has 5 s to close.
+const FINISH_MS = 4_000
 
-/** Creates the marks of one controller. */
-export function createJoinedMarks(context: ClusterContext) {
+/** Creates the marks of one controller. `onChange` is called when a sync is overdue, and when such a sync ends. */
+export function createJoinedMarks(context: ClusterContext, { log, onChange }: { log: Log; onChange: () => void }) {
   const { table, facts, clock, signal } = context
   const { records, views } = table
 
@@ -62,10 +71,36 @@ export function createJoinedMarks(context: ClusterContext) {
   const isDue = ({ node, joinedAt, boot }: NodeRecord) =>
     joinedAt === undefined && !boot?.isHeld && isJoined(node, facts())
 
+  function reportOverdue(record: NodeRecord): void {
+    const { node, sync } = record
+    if (sync === undefined || sync.isOverdue) return
+    table.update(record, { sync: { ...sync, isOverdue: true } })
+    log.warn({ node, code: 'not_joined' }, describeUnsynced([node]))
+    onChange()
+  }
+
+  async function syncGlobal(record: NodeRecord, handle: NodeHandle): Promise<void> {
+    const peers = connectedPeers(record.node, table.groupOf(record.node))
+    const members = peers.flatMap((peer) => records.get(peer) ?? []).filter(hasGlobal)
+    if (members.length === 0) return
+    const ended = new AbortController()
+    table.update(record, { sync: { members, isOverdue: false, cancel: () => ended.abort() } })
+    void clock.sleep(OVERDUE_MS, ended.signal).then(() => ended.signal.aborted || reportOverdue(record))
+    const caller = { name: record.node, creation: handle.creation }
+    try {
+      await handle.syncGlobal({ caller, members: members.map(({ node }) => node), required: [] }, ended.signal)
+    } finally {
+      if (record.sync?.isOverdue || ended.signal.aborted) onChange()
+      ended.abort()
+      table.update(record, { sync: undefined })
+    }
+  }
+
   async function markAfterCheck(record: NodeRecord): Promise<void> {
     const { node } = record
     const handle = handleOf(record)
     if (!hasRunningPeer(node, table.groupOf(node))) await findPeers(node)
+    if (handle !== undefined) await syncGlobal(record, handle)
     if (handleOf(record) === handle && isDue(record)) await mark(record)
   }
 
@@ -75,9 +110,21 @@ export function createJoinedMarks(context: ClusterContext) {
 
     /** Sets the term in a node if it has joined, and is not a held boot caller. After a failure, the next call tries again. */
     markIfJoined(record: NodeRecord): void {
+      // A sync with a peer that has turned out to be a JavaScript node would never end.
+      if (record.sync?.members.every(hasGlobal) === false) record.sync.cancel()
       if (record.marking !== undefined || !isDue(record)) return
       const end = () => table.update(record, { marking: undefined })
       table.update(record, { marking: markAfterCheck(record).then(end, end) })
+    },
+
+    /** Waits briefly for the marks in progress, and warns of each sync that has not ended by then. */
+    async finish(): Promise<void> {
+      const marks = [...records.values()].flatMap(({ marking, sync }) => (sync?.isOverdue ? [] : (marking ?? [])))
+      if (marks.length === 0) return
+      const done = new AbortController()
+      void Promise.all(marks).then(() => done.abort())
+      await clock.sleep(FINISH_MS, done.signal)
+      for (const record of records.values()) reportOverdue(record)
     },
   }
 }
