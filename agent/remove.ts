@@ -1,7 +1,7 @@
 // `rollcall remove`: an operator's word replaces the removal delay and mass-removal protection, but never the sources.
 // A node that one of them lists would be connected again at once. controller/removals.ts does the disconnect.
 import { AnyCodeError, RollcallError } from '../core/common/error.ts'
-import { excerpt, listNames } from '../core/common/excerpt.ts'
+import { listNames } from '../core/common/excerpt.ts'
 import { whyNotDialable } from '../core/model/allowlist.ts'
 import type { NodeName } from '../core/model/node-name.ts'
 import { withDeadline } from '../runtime/with-timeout.ts'
@@ -22,7 +22,7 @@ export async function removeOnCommand(node: NodeName, loop: AgentLoop): Promise<
   const { state } = runner
   const { driver, sources } = await loop.open()
   if (driver.kind !== 'cluster') {
-    const advice = `Run rollcall leave on the host of ${excerpt(node)}.`
+    const advice = `Run rollcall leave on the host of ${node}.`
     throw new RollcallError('usage', `Only a controller removes other nodes. ${advice}`)
   }
   requireResumed(state)
@@ -37,7 +37,7 @@ export async function removeOnCommand(node: NodeName, loop: AgentLoop): Promise<
   requireDelisted(node, state)
   if (!isMember(state.planState, node) && !isUnlistedPeer(node, loop)) {
     if (wasMember || state.connections.report?.departed?.includes(node)) return
-    throw new RollcallError('not_connected', `${excerpt(node)} is not in the cluster. rollcall status lists the nodes.`)
+    throw new RollcallError('not_connected', `${node} is not in the cluster. rollcall status lists the nodes.`)
   }
   await driver.remove(node)
   log.info({ node }, 'node removed by rollcall remove')
@@ -61,7 +61,7 @@ function requireDelisted(node: NodeName, { planState }: Readonly<AgentState>): v
   }
   for (const [id, { listed, answeredAt, error }] of sources) {
     if (answeredAt !== undefined && !listed.includes(node)) continue
-    const fact = `The ${id} source is failing, and may still list ${excerpt(node)}.`
+    const fact = `The ${id} source is failing, and may still list ${node}.`
     throw new RollcallError('still_listed', `${fact} ${error?.message ?? ''}`.trimEnd())
   }
 }

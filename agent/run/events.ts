@@ -39,7 +39,6 @@ const RESOLVED_BY: Partial<Record<AgentEventType, AgentEventType>> = {
   plan_failed: 'plan_recovered',
   paused: 'resumed',
   registration_failed: 'registration_recovered',
-  reload_failed: 'reloaded',
   state_not_written: 'state_written',
 }
 

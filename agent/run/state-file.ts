@@ -88,6 +88,15 @@ export function withoutDials(state: State): State {
   return { ...state, peers: dictionary(peers) }
 }
 
+/** Lets the next response of each source count, even if it was made before the one in the state. */
+export function withoutDates(state: State): State {
+  const topologies = Object.entries(state.topologies).map(([name, topology]) => {
+    const sources = Object.entries(topology.sources).map(([id, source]) => [id, undated(source)])
+    return [name, { ...topology, sources: Object.fromEntries(sources) }]
+  })
+  return { ...state, topologies: Object.fromEntries(topologies) }
+}
+
 /** If the clock of the last run was ahead, `plan` would mistake the first response of this run for an older one. */
 function undated(source: SourceState): SourceState {
   return update({ ...source }, { statedAt: undefined })

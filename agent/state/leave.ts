@@ -37,6 +37,9 @@ const RETRY_MS = 5_000
 // The wait doubles each time the node leaves again: a peer that keeps dialling has sources that still list this node.
 const LEAVE_AGAIN = { baseMs: 5_000, maxMs: 60_000 }
 
+// Stands for a node that stopped before the agent ever reached it, so that the next one does not inherit its leave.
+const STOPPED_INCARNATION = -1
+
 /** How step 3 has ended, unless it has failed. */
 type LeaveResult =
   | { readonly kind: 'out' }
@@ -67,13 +70,8 @@ export function endDisconnecting(state: AgentState, failure: Thrown | undefined,
   const { leave } = state
   if (leave.removal.phase !== 'disconnecting') return
   const { endsAt } = leave.removal
-  // The node may be stopping right now. The next attempt shows whether it is gone.
-  const isCutOff = failure !== undefined && describeError(failure.thrown).code === 'connection_lost'
-  if (isCutOff && turn.now < endsAt && state.life !== 'stopped') {
-    leave.removal = { phase: 'waiting', endsAt, since: turn.now, members: connectedMembers(state) }
-    return
-  }
   if (failure !== undefined && reachOf(failure.thrown) === 'stopped') {
+    if (leave.request !== undefined) leave.request.incarnation ??= STOPPED_INCARNATION
     return endRemoval(state, { kind: 'stopped' }, turn)
   }
   if (failure !== undefined) {

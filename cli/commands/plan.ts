@@ -13,6 +13,7 @@ import {
   ageState,
   readStateFile,
   type StateFileContents,
+  withoutDates,
   withoutDials,
   writeState,
 } from '../../agent/run/state-file.ts'
@@ -48,7 +49,8 @@ export async function plan(options: PlanOptions, topology?: string): Promise<num
   const usesHistory = assumed === undefined && options.state === undefined
   const agentState = usesHistory && agent === undefined ? await readAgentState(config, log) : undefined
   const edited = usesHistory ? agent?.stateBeforeEdit : undefined
-  const before = ownState?.saved ?? agentState?.saved ?? (edited && withoutDials(edited))
+  // The agent may have queried its own sources since the lookups above.
+  const before = ownState?.saved ?? agentState?.saved ?? (edited && withoutDates(withoutDials(edited)))
   const known: KnownLinks = assumed
     ? { links: assumed }
     : (agent?.known ?? (await queryNodes(topologies, { config, before })))

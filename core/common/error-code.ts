@@ -37,6 +37,7 @@ export type ErrorCode =
   | 'cut_unsafe'
   | 'peer_not_asked'
   | 'still_listed'
+  | 'still_connected'
   | 'no_plan_yet'
   | 'not_connected'
   | 'survey_unsupported'
