@@ -270,3 +270,15 @@ test('a run that gets the response of the last run again connects the nodes that
   )
   assert.equal(second.state.topologies.web.sources.s.missing[B].misses, 1)
 })
+
+test("a program's own pause ends with its agent", async (t) => {
+  const scenario = await scenarioOf(t)
+  scenario.listed = [SELF, B]
+  const { agent } = await scenario.start()
+  agent.pause()
+  await scenario.clock.advance(START_MS)
+  await agent.stop()
+  const { dialled } = await scenario.start()
+  await scenario.clock.advance(START_MS)
+  assert.deepEqual(dialled(), [B])
+})

@@ -150,7 +150,7 @@ test('a command reaches the agent over its socket, or else over agent.listen wit
   const agent = { listen: `127.0.0.1:${web.port}`, token: secret, control: join(tmpdir(), 'rollcall-none.sock') }
   const { common, capture, directory } = await setUp(t, { topologies, agent })
   assert.equal((await capture(() => status(common)))[0], 0)
-  assert.deepEqual(web.requests, [`GET /v1/status Bearer ${secret}`])
+  assert.match(web.requests.join(), new RegExp(`^GET /v1/status\\?config=\\w+ Bearer ${secret}$`))
 
   const control = join(directory, 'control.sock')
   const { requests } = await serve(t, control, { ...report, missingConnections: 0, by: SELF, nodes: [] })

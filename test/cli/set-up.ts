@@ -43,11 +43,16 @@ export async function serveOwnEpmd(t: TestContext) {
   return { epmd, startNode }
 }
 
-/** Serves DNS with one response code for every query, such as 3 for NXDOMAIN. Returns the value for the option `server`. */
-export async function serveDnsCode(t: TestContext, code: number): Promise<string> {
+/**
+ * Serves DNS with one response code for every query, such as 3 for NXDOMAIN, and with these A records. Returns the
+ * value for the option `server`.
+ */
+export async function serveDnsCode(t: TestContext, code: number, addresses: string[] = []): Promise<string> {
   const socket = createSocket('udp4', (packet, { port, address }) => {
     const { id = 0, questions = [] } = decode(packet)
-    socket.send(encode({ type: 'response', id, flags: 0x0400 | code, questions }), port, address)
+    const [{ type, name } = {}] = questions
+    const answers = type === 'A' ? addresses.map((data) => ({ type, name, data })) : []
+    socket.send(encode({ type: 'response', id, flags: 0x0400 | code, questions, answers }), port, address)
   })
   t.after(() => socket.close())
   await once(socket.bind(0, '127.0.0.1'), 'listening')

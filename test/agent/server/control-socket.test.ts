@@ -62,7 +62,7 @@ test('a command that the agent cannot carry out is an error with its code', asyn
     throw new AnyCodeError('node_down', 'The node is down.')
   }
   await serve(t, path, { leave })
-  await assert.rejects(sendCommand(path, 'leave'), { code: 'node_down', message: /leave.*503.*The node is down/ })
+  await assert.rejects(sendCommand(path, 'leave'), { code: 'node_down', message: /leave.*The node is down/ })
 })
 
 test('the socket is for its user only from its first instant, and so is a directory that is made for it', async (t) => {

@@ -115,7 +115,7 @@ describe("beside a function's config", () => {
     assert.match((await captureOutput(t, () => doctor(invalid))).join(), /^1,.*× .*ttl/s)
   })
 
-  it('a config with a source that only an agent can query still needs the name of its node', async (t) => {
-    await assert.rejects(status(await write(t, { gossip: {} })), { message: /name of this node is missing/ })
+  it('a config with a source that only an agent can query is taken for that of an agent', async (t) => {
+    await assert.rejects(status(await write(t, { gossip: {} })), { message: /Cannot reach a running agent/ })
   })
 })

@@ -17,6 +17,8 @@ export interface Logged {
   readonly type?: string
   readonly node?: string
   readonly code?: string
+  readonly reason?: string
+  readonly level?: number
   readonly msg?: string
   readonly url?: string
   readonly sides?: readonly string[][]
@@ -31,6 +33,8 @@ export interface Controller {
   emits(type: string, wanted?: number | ((event: Logged) => boolean)): Promise<Logged>
   /** Runs a command with its config. */
   run(...args: string[]): Promise<Ended>
+  /** Rewrites its config file, with other options or with any text. */
+  edit(changes: ControllerOptions | string): Promise<void>
   /** With `SIGSTOP` it keeps its connections but does not respond. */
   signal(name: NodeJS.Signals): void
   /** Sends `SIGSTOP`, and waits until the process has stopped. */
@@ -151,6 +155,10 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
         return found() ?? {}
       },
       run: (...args) => startCommand(args, file, options).ended,
+      async edit(changes) {
+        const text = typeof changes === 'string' ? changes : JSON.stringify(configOf({ ...options, ...changes }))
+        await writeFile(join(directory.path, file), text)
+      },
       signal: (signal) => void child.kill(signal),
       freeze: () => freeze(child),
       async end(signal = 'SIGTERM') {

@@ -1,0 +1,78 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { until } from '../../../support/until.ts'
+import { findings, sidecarOf, skip, startNodes, urlOf } from './cluster.ts'
+
+const agent = { listen: '127.0.0.1:0' }
+const IS_JOINED = 'persistent_term:get(rollcall_joined, false)'
+
+for (const setup of ['controller', 'sidecar']) {
+  test(`${setup}: each disconnect has its reason, and doctor names a node that keeps dropping`, { skip }, async (t) => {
+    const { mesh, nodes, names } = await startNodes(t, 3)
+    const topology = { policy: { maxWait: '1s' } }
+    const running = await mesh.control({ ...(setup === 'sidecar' && sidecarOf(nodes[0])), agent, topology })
+    const about = (type: string) => running.events(type).filter(({ node }) => node === names[2])
+    for (let drops = 1; drops <= 3; drops++) {
+      await mesh.untilFullMesh(nodes)
+      await until('the agent to see the node', () => about('nodeup').length >= drops)
+      await nodes[2].evaluate('global:disconnect()')
+      await until('the agent to see the loss', () => about('nodedown').length >= drops)
+    }
+    // Only the end that closes a connection knows more than that it was closed.
+    const reasons = about('nodedown').map(({ reason }) => reason)
+    assert.ok(
+      reasons.every((reason) => reason === 'disconnect' || reason === 'connection_closed'),
+      reasons.join(),
+    )
+    await mesh.untilFullMesh(nodes)
+    assert.match((await findings(running, 'node_flapping')).join(), /^n3@\S+ keeps disconnecting.* times in 10 min/)
+
+    await nodes[1].kill()
+    const { reason } = await running.emits('nodedown', ({ node }) => node === names[1])
+    assert.equal(reason, 'connection_closed')
+    assert.match((await running.run('status')).stdout, /^ +n2@\S+ +.* ago \(connection_closed/m)
+    const metrics = await (await fetch(`${await urlOf(running)}/metrics`)).text()
+    const closed = running.events('nodedown').filter((event) => event.reason === reason).length
+    assert.ok(metrics.includes(`rollcall_disconnects_total{reason="connection_closed"} ${closed}\n`), metrics)
+  })
+
+  test(`${setup}: doctor names tick times that differ, and a frozen node times out`, { skip }, async (t) => {
+    const { mesh, nodes, names } = await startNodes(t, 1)
+    const short = await mesh.start('short@127.0.0.1', { flags: ['-kernel', 'net_ticktime', '8'] })
+    await mesh.list([...names, short.node])
+    const running = await mesh.control(setup === 'sidecar' ? sidecarOf(short) : {})
+    await mesh.untilFullMesh([...nodes, short])
+    assert.match(
+      (await findings(running, 'ticktime_differs')).join(),
+      /net_ticktime differs: 8 s on short@.* 60 s on n1@/,
+    )
+    await nodes[0].freeze()
+    assert.equal((await running.emits('nodedown')).reason, 'net_tick_timeout')
+  })
+}
+
+test('a JavaScript node reports the reason in the words of OTP', { skip }, async (t) => {
+  const { mesh, nodes } = await startNodes(t, 1)
+  const member = await mesh.control({ name: 'js@127.0.0.1', beam: { mode: 'member' } })
+  await member.emits('nodeup')
+  await nodes[0].kill()
+  assert.equal((await member.emits('nodedown')).reason, 'connection_closed')
+})
+
+test('a node is not joined while its global:sync hangs, and is once that ends', { skip }, async (t) => {
+  const { mesh, nodes, names } = await startNodes(t, 2)
+  const [member, newcomer] = nodes
+  await mesh.list([member.node])
+  const controller = await mesh.control()
+  await until('the first node to join', async () => (await member.evaluate(IS_JOINED)) === 'true')
+  await member.evaluate('sys:suspend(global_name_server)')
+  await mesh.list(names)
+
+  await controller.emits(undefined, ({ code, msg }) => code === 'not_joined' && msg.includes('global:sync'))
+  assert.equal(await newcomer.evaluate(`{length(nodes()), ${IS_JOINED}}`), '{1,false}')
+  assert.match((await findings(controller, 'not_joined')).join(), /global:sync has not ended: n2@/)
+
+  await member.evaluate('sys:resume(global_name_server)')
+  await until('the new node to join', async () => (await newcomer.evaluate(IS_JOINED)) === 'true')
+  await until('the warning to end', async () => !(await controller.run('status')).stdout.includes('global:sync'))
+})
