@@ -106,7 +106,7 @@ export const accepted: readonly Accepted[] = [
     why: 'a test would need a machine whose /etc/resolv.conf cannot be read',
   },
   {
-    wrong: 'functions/node.ts createHostCheck: if ([host !== admitted => true]) refuseForeignHost(host)',
+    wrong: 'functions/server/server.ts createHostCheck: if ([host !== admitted => true]) refuseForeignHost(host)',
     why: 'equivalent: the check of a known name only costs time',
   },
   {
