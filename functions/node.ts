@@ -14,5 +14,6 @@ export type { Served, ServeOptions } from './server/server.ts'
  * await server.close()
  */
 export async function serve(options: ServeOptions): Promise<Served> {
-  return await startServer(options)
+  const { url, close } = await startServer(options)
+  return { url, close }
 }

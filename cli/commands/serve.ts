@@ -1,35 +1,85 @@
-// `rollcall serve`: runs the discovery function of functions/node.ts as a process.
+// `rollcall serve`: runs the discovery function of functions/server/ as a process.
 import { dirname } from 'node:path'
+import { readConfig } from '../../agent/config/read.ts'
 import { createLog } from '../../agent/run/log.ts'
-import { RollcallError } from '../../core/common/error.ts'
+import { describeError, RollcallError } from '../../core/common/error.ts'
 import type { Config } from '../../core/config/config.ts'
-import { serve as listen } from '../../functions/node.ts'
+import { type ReloadableServer, startServer } from '../../functions/server/server.ts'
 import type { Log, LogLevel } from '../../runtime/log.ts'
 import { batchedStderr } from '../shared/batched-stderr.ts'
-import { type CommonOptions, logLevelOf, loadConfig } from '../shared/load-config.ts'
+import { reloadAtHangup } from '../shared/hangup.ts'
+import { type CommonOptions, logLevelOf } from '../shared/load-config.ts'
 import { untilSignal } from '../shared/own-process.ts'
 
-/** Serves until SIGINT or SIGTERM. Prints example requests. */
+type MinLevel = Config['log']['level']
+
+/** Serves until SIGINT or SIGTERM, and reloads the config at SIGHUP. Prints example requests. */
 export async function serve(options: CommonOptions & { port: string; host: string }): Promise<number> {
   const port = Number(options.port)
   if (!/^\d+$/.test(options.port) || port > 65_535) {
     throw new RollcallError('usage', `Invalid --port ${JSON.stringify(options.port)}. Use an integer from 0 to 65535.`)
   }
-  const { config, log: own } = await loadConfig(options)
-  const log = process.stderr.isTTY ? own : createServerLog(logLevelOf(options, config))
-  const server = await listen({ config, log, port, host: options.host, folder: dirname(options.config) })
+  const config = await readConfig(options.config, process.env)
+  const log = createServerLog(logLevelOf(options, config))
+  const starting = Promise.withResolvers<ReloadableServer>()
+  let reloading: Promise<void> = Promise.resolve()
+  let isStopping = false
+
+  async function reload(): Promise<void> {
+    const running = await starting.promise
+    try {
+      const next = await readConfig(options.config, process.env)
+      if (isStopping) return
+      running.reload(next)
+      log.setLevel(logLevelOf(options, next))
+      log.info({ type: 'reloaded' }, 'config reloaded')
+    } catch (error) {
+      const { code, message } = describeError(error)
+      log.warn({ type: 'reload_failed', code }, `config not reloaded, keeping the previous one: ${message}`)
+    }
+  }
+
+  reloadAtHangup(() => {
+    // One at a time, so that an older version of the file never replaces a newer one.
+    reloading = reloading.then(reload)
+  }, log)
+  const server = await startServer({ config, log, port, host: options.host, folder: dirname(options.config) })
+  starting.resolve(server)
   process.stdout.write(startupText(server.url, Object.keys(config.topologies), Array.isArray(config.auth)))
   await untilSignal(log)
+  isStopping = true
   await server.close()
   return 0
+}
+
+/** The log on stderr, with a level that a reload can change. */
+function createServerLog(firstLevel: MinLevel): Log & { setLevel(minLevel: MinLevel): void } {
+  const stderr = batchedStderr()
+
+  function create(minLevel: MinLevel): Log {
+    // This also keeps a closed stderr from ending the process.
+    const plain = createLog(minLevel)
+    return process.stderr.isTTY ? plain : createBatchedLog(minLevel, stderr)
+  }
+
+  let log = create(firstLevel)
+  const at = (level: LogLevel) => (fields: object, message: string) => log[level](fields, message)
+  return {
+    debug: at('debug'),
+    info: at('info'),
+    warn: at('warn'),
+    error: at('error'),
+    setLevel(minLevel) {
+      log = create(minLevel)
+    },
+  }
 }
 
 /**
  * The log for a file or a pipe. It adds `severity` and `message`, which the function logs on every host. `level` and `msg` stay too, because users'
  * log filters read them.
  */
-function createServerLog(minLevel: Config['log']['level']): Log {
-  const stderr = batchedStderr()
+function createBatchedLog(minLevel: MinLevel, stderr: ReturnType<typeof batchedStderr>): Log {
   const log = createLog(minLevel, stderr)
   const at = (severity: LogLevel) => (fields: object, message: string) => {
     log[severity]({ severity, message, ...fields }, message)

@@ -61,6 +61,7 @@ export interface RegistryAppOptions {
 export function createRegistryApp(
   { stores = {}, longPoll, ownerOf }: RegistryAppOptions,
   context: RegistryContext['context'],
+  registryOf: typeof createRegistry = createRegistry,
 ): RegistryApp {
   const registries = new Map<string, Registry>()
   const owners = new Map<string, Owner>()
@@ -74,7 +75,7 @@ export function createRegistryApp(
 
   return {
     loadersFor(topology, config) {
-      const registry = createRegistry({ topology, config, stores, context })
+      const registry = registryOf({ topology, config, stores, context })
       const owner = ownerOf?.(topology, config)
       if (owner !== undefined) owners.set(topology, owner)
       if (registry === undefined) return {}

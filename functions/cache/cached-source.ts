@@ -101,7 +101,8 @@ export function createCachedSource(
   const path = `topologies.${topology}: source ${id}`
   const load = loaderOf(source, loaders, path)
   const context = { ...given, fetch: fetchFor(options, given, path) }
-  const ttlMs = config.intervalMs === 0 ? ON_DEMAND_TTL_MS : config.intervalMs
+  // A reload can change the interval.
+  const ttlMs = () => config.intervalMs || ON_DEMAND_TTL_MS
   const timeoutMs = typeof options.timeout === 'number' ? options.timeout : QUERY_TIMEOUT_MS
   const limitMs = timeoutMs + TIMEOUT_MARGIN_MS
   // A source may keep state between two queries, so each cache loads a source of its own.
@@ -110,7 +111,7 @@ export function createCachedSource(
   // Queries are numbered: the latest that started, and the latest whose result was recorded.
   let lastStarted = 0
   let lastRecorded = 0
-  let waitMs = ttlMs
+  let waitMs = ttlMs()
   let inFlight: Promise<void> | undefined
   let last: Observation | undefined
   let cached: SourceResponse | undefined
@@ -162,13 +163,13 @@ export function createCachedSource(
     if (last.outcome === 'failed') {
       const { error } = last
       // Retry-After counts from the response, not from the start of the query.
-      waitMs = Math.max(ttlMs, now() - queriedAt + (error.retryAfterMs ?? 0))
+      waitMs = Math.max(ttlMs(), now() - queriedAt + (error.retryAfterMs ?? 0))
       if (!wasFailing) log.warn({ topology, source: id, error }, 'source failed')
     } else {
       const before = cached
       cached = { at: last.at, members: mergeMembers([last.members]) }
       if (before !== undefined) recordAppearances(before, cached)
-      waitMs = ttlMs
+      waitMs = ttlMs()
       if (wasFailing) log.info({ topology, source: id }, 'source recovered')
     }
   }

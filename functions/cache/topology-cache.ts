@@ -47,7 +47,11 @@ export interface TopologyCache {
 }
 
 /** Creates the cache of one topology. It queries sources only during `refresh`, never on its own. */
-export function createTopologyCache(options: TopologyCacheOptions, runLookup?: RunLookup): TopologyCache {
+export function createTopologyCache(
+  options: TopologyCacheOptions,
+  runLookup?: RunLookup,
+  createSource: typeof createCachedSource = createCachedSource,
+): TopologyCache {
   const { topology, config, freshWaitMs = FRESH_WAIT_MS } = options
   const { now } = options.context
   let merged: MergedMembers | undefined
@@ -60,9 +64,7 @@ export function createTopologyCache(options: TopologyCacheOptions, runLookup?: R
     built = undefined
     for (const listener of listeners) listener()
   }
-  const sources = config.sources.map((each) =>
-    createCachedSource(each, { ...options, changed: () => changed() }, runLookup),
-  )
+  const sources = config.sources.map((each) => createSource(each, { ...options, changed: () => changed() }, runLookup))
   const responses = () => sources.flatMap((source) => source.answer() ?? [])
 
   function build(): MembersSnapshot | undefined {

@@ -10,8 +10,8 @@ export interface LeaseReports {
   reread(): (leases: readonly Lease[]) => void
 }
 
-/** Creates the reports of a registry that is read once per `intervalMs`. */
-export function createLeaseReports(intervalMs: number): LeaseReports {
+/** Creates the reports of a registry that is read once per `intervalMs`, which a reload can change. */
+export function createLeaseReports(intervalMs: () => number): LeaseReports {
   // `read` is the number of reads that had started when the lease was written or read.
   const known = new Map<string, { lease: Lease; read: number }>()
   let reads = 0
@@ -20,7 +20,7 @@ export function createLeaseReports(intervalMs: number): LeaseReports {
     reportOf(node) {
       const { report, ttlMs = 0 } = known.get(node)?.lease ?? {}
       // A renewal at another instance shows only after the next read.
-      return report && { report, until: report.at + ttlMs + intervalMs }
+      return report && { report, until: report.at + ttlMs + intervalMs() }
     },
 
     written: (lease) => void known.set(lease.member.node, { lease, read: reads }),

@@ -38,8 +38,8 @@ const MAX_LISTED_BYTES = 5_500_000
 const SMALL_BYTES = 256
 const UTF8 = new TextEncoder()
 
-/** Creates the quota of an empty registry for `maxMembers` nodes. */
-export function createQuota(maxMembers: number): Quota {
+/** Creates the quota of an empty registry for `limit` nodes, which a reload can change. */
+export function createQuota(limit: () => number): Quota {
   const entries = new Map<NodeName, QuotaEntry>()
   const countBy = new Map<string | undefined, number>()
   let used = 0
@@ -58,6 +58,7 @@ export function createQuota(maxMembers: number): Quota {
   }
 
   function refusal(node: NodeName, { bytes, by }: QuotaEntry, maxNodes = Infinity): string | undefined {
+    const maxMembers = limit()
     const before = entries.get(node)
     if (before === undefined && entries.size >= maxMembers)
       return `The registry is full: it has ${maxMembers} members (maxMembers).`

@@ -77,12 +77,12 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   const context = { ...parts.context, fetch: fetchFor(options, parts.context, path) }
   const { now } = context
   // Lets a new node be counted without reading the store.
-  const quota = createQuota(config.policy.maxMembers)
+  const quota = createQuota(() => config.policy.maxMembers)
   let countedAt: number | undefined
   let counting: Promise<void> | undefined
   let opening: Promise<LeaseStore> | undefined
   const times = new Map<string, Pick<Member, 'since' | 'ends'>>()
-  const reports = createLeaseReports(config.intervalMs)
+  const reports = createLeaseReports(() => config.intervalMs)
 
   function recordTimes(lease: Lease, clock: RegistryClock, time: number): void {
     const { member, since } = lease

@@ -1,26 +1,15 @@
 // The HTTP server of `rollcall serve` and of the package entry `rollcall/functions/node`.
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { gzipSync } from 'node:zlib'
 import { createAdaptorServer } from '@hono/node-server'
 import { RollcallError } from '../../core/common/error.ts'
 import type { HostPort } from '../../core/common/host-port.ts'
-import { isLoopback } from '../../core/model/node-name.ts'
 import type { FunctionConfig } from '../../core/config/function-config.ts'
-import { buildApp } from '../api/app.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
-import { createListeningSource } from '../cache/listening-source.ts'
-import { description, pageRoutes, readiness } from '../routes/host-routes.ts'
-import { metrics } from '../routes/metrics.ts'
-import { compileOnce } from '../http/compiled-schemas.ts'
-import { problem } from '../http/problem.ts'
-import { portableSources } from '../../sources/portable.ts'
-import { transports } from '../../sources/shared/transports.ts'
 import { requireModernRuntime } from '../../runtime/require-runtime.ts'
 import type { Log } from '../../runtime/log.ts'
-import { chooseStores } from '../stores/default.ts'
-import { stores } from '../stores/index.ts'
 import { createSqliteStores, type SqliteStores } from '../stores/sqlite.ts'
+import { createReloadableApp, type ReloadableApp } from './reloadable-app.ts'
 
 /** The options of `serve`. */
 export interface ServeOptions {
@@ -46,6 +35,9 @@ export interface Served {
   readonly close: () => Promise<void>
 }
 
+/** A running server whose config can change. */
+export type ReloadableServer = Served & Pick<ReloadableApp, 'reload'>
+
 const REQUEST_TIMEOUT_MS = 30_000
 const CLOSE_TIMEOUT_MS = 5_000
 const SWEEP_MS = 50
@@ -54,7 +46,7 @@ const SWEEP_MS = 50
 const KEEP_ALIVE_MS = 75_000
 
 /** Starts the server. It throws as `serve` of functions/node.ts. */
-export async function startServer(options: ServeOptions): Promise<Served> {
+export async function startServer(options: ServeOptions): Promise<ReloadableServer> {
   requireModernRuntime('rollcall/functions/node')
   const sqlite = createSqliteStores(options.folder)
   try {
@@ -65,44 +57,18 @@ export async function startServer(options: ServeOptions): Promise<Served> {
   }
 }
 
-async function start(options: ServeOptions, sqlite: SqliteStores): Promise<Served> {
+async function start(options: ServeOptions, sqlite: SqliteStores): Promise<ReloadableServer> {
   const { config, port = 8787, host = '127.0.0.1', requestTimeoutMs = REQUEST_TIMEOUT_MS } = options
   const { log = createConsoleLog(config.log.level) } = options
-  const isOpen = config.auth === undefined
-  if (isOpen && !isLoopback(host)) {
-    const message = `Cannot serve on ${host} without auth in the config. Add a token (rollcall token creates one), or set auth: none.`
-    throw new RollcallError('auth_not_configured', message)
-  }
-  const ending = new AbortController()
-  const app = buildApp({
-    topologies: chooseStores(config.topologies, { sqlite, log }),
-    auth: config.auth ?? 'none',
-    cors: config.cors,
-    warnings: config.warnings,
-    loaders: {
-      ...portableSources,
-      async postgres() {
-        const { createPostgresSource } = await import('../../sources/postgres/source.ts')
-        return createListeningSource(createPostgresSource(), ending.signal)
-      },
-    },
-    stores: { ...stores, sqlite: sqlite.open },
-    longPoll: ending.signal,
-    transports,
-    compress: gzipSync,
-    log,
-    routes: { ...pageRoutes, '/openapi.json': description, '/readyz': readiness, '/metrics': metrics },
-    ...(isOpen && { guard: createHostCheck() }),
-  })
+  const app = createReloadableApp(config, { host, log, sqlite })
   // A client that sends too slowly occupies a connection. By default Node looks for such clients only every 30 s.
   const serverOptions = {
     requestTimeout: requestTimeoutMs,
     connectionsCheckingInterval: requestTimeoutMs / 10,
     keepAliveTimeout: KEEP_ALIVE_MS,
   }
-  const bindings = { shortcuts: { enforcesLength: true, compile: compileOnce } }
   const server = createAdaptorServer({
-    fetch: (request) => app.fetch(request, bindings),
+    fetch: app.fetch,
     hostname: 'localhost',
     serverOptions,
   }) as Server
@@ -112,9 +78,10 @@ async function start(options: ServeOptions, sqlite: SqliteStores): Promise<Serve
   log.info({ url, topologies: Object.keys(config.topologies) }, 'serving')
   return {
     url,
+    reload: app.reload,
     async close() {
       // End the open long polls, which would otherwise delay the shutdown.
-      ending.abort()
+      app.close()
       await close(server)
       sqlite.close()
     },
@@ -143,25 +110,4 @@ async function close(server: Server): Promise<void> {
   })
   clearTimeout(overdue)
   clearInterval(sweep)
-}
-
-/**
- * Without auth only programs on this machine may call. A web page could still use a browser on this machine: its host name resolves to
- * 127.0.0.1 (DNS rebinding). Such a request has the page's host name in its `Host` header, so this check refuses it.
- */
-function createHostCheck(): (request: Request) => void {
-  // Callers use the same name again and again. To parse it each time would take a quarter of the time of a 304.
-  let admitted: string | undefined
-  return (request) => {
-    // Some load balancers check the health with HTTP/1.0 and without this header. Every browser sends it.
-    const host = request.headers.get('host') ?? 'localhost'
-    if (host !== admitted) refuseForeignHost(host)
-    admitted = host
-  }
-}
-
-function refuseForeignHost(host: string): void {
-  if (isLoopback(host.replace(/:\d+$/, ''))) return
-  const message = 'The Host header is not localhost, 127.0.0.1 or [::1]. Configure auth to serve other host names.'
-  throw problem('host_forbidden', message)
 }

@@ -270,7 +270,7 @@ describe('a renewal with a report', () => {
   })
 
   it('is not replaced by a read of the store that began before it', () => {
-    const reports = createLeaseReports(0)
+    const reports = createLeaseReports(() => 0)
     const leaseAt = (at: number) => ({ member: { node: A }, ttlMs: 1, report: { at } })
     const refill = reports.reread()
     reports.written(leaseAt(2))

@@ -13,7 +13,7 @@ function memberOf(index: number, bytes = 0): Member {
 }
 
 it('large registrations leave enough quota for a small one from every other member', () => {
-  const quota = createQuota(10_000)
+  const quota = createQuota(() => 10_000)
   let count = 0
   while (quota.take(memberOf(count, 10_000), OURS) === undefined) count++
   assert.equal(count, 248)
@@ -23,7 +23,7 @@ it('large registrations leave enough quota for a small one from every other memb
 })
 
 it('a node may register again with as much as before, and with a little more', () => {
-  const quota = createQuota(3)
+  const quota = createQuota(() => 3)
   for (const index of [1, 2]) assert.equal(quota.take(memberOf(index, 2_000_000), OURS), undefined)
   for (const bytes of [2_000_000, 2_000_100, 1_000_000])
     assert.equal(quota.take(memberOf(1, bytes), OURS), undefined, String(bytes))
@@ -31,7 +31,7 @@ it('a node may register again with as much as before, and with a little more', (
 })
 
 it('a token has as many nodes as it may register, and a node that is there already needs no further quota', () => {
-  const quota = createQuota(10)
+  const quota = createQuota(() => 10)
   const two = { by: 'ci', maxNodes: 2 }
   for (const index of [1, 2, 1]) assert.equal(quota.take(memberOf(index), two), undefined)
   assert.match(quota.take(memberOf(3), two) ?? '', / ci .* 2 nodes \(maxNodes\)/)
@@ -39,7 +39,7 @@ it('a token has as many nodes as it may register, and a node that is there alrea
 })
 
 it('a recount keeps the entry of a node that was stored after the recount began', () => {
-  const quota = createQuota(3)
+  const quota = createQuota(() => 3)
   const [first, second, third] = [memberOf(1), memberOf(2), memberOf(3)]
   for (const member of [first, second]) assert.equal(quota.take(member, OURS), undefined)
   quota.stored(first.node)
@@ -56,7 +56,7 @@ it('a recount keeps the entry of a node that was stored after the recount began'
 
 it('of a list that is too long, the largest members are dropped, and the others keep their order', () => {
   const members = [memberOf(1, 3_000_000), memberOf(2, 10), memberOf(3, 2_000_000), memberOf(4, 2_500_000)]
-  const kept = createQuota(10).recount()(members, new Map())
+  const kept = createQuota(() => 10).recount()(members, new Map())
   assert.deepEqual(kept, [members[1], members[2], members[3]])
 })
 

@@ -106,7 +106,8 @@ export const accepted: readonly Accepted[] = [
     why: 'a test would need a machine whose /etc/resolv.conf cannot be read',
   },
   {
-    wrong: 'functions/server/server.ts createHostCheck: if ([host !== admitted => true]) refuseForeignHost(host)',
+    wrong:
+      'functions/server/reloadable-app.ts createHostCheck: if ([host !== admitted => true]) refuseForeignHost(host)',
     why: 'equivalent: the check of a known name only costs time',
   },
   {

@@ -1,0 +1,120 @@
+// The app of a server. A reload replaces it between two requests, and kept-state.ts has what the new one takes over.
+import { gzipSync } from 'node:zlib'
+import { RollcallError } from '../../core/common/error.ts'
+import type { FunctionConfig } from '../../core/config/function-config.ts'
+import { isLoopback } from '../../core/model/node-name.ts'
+import { createConsoleLog } from '../../runtime/console-log.ts'
+import type { Log } from '../../runtime/log.ts'
+import { transports } from '../../sources/shared/transports.ts'
+import { buildApp } from '../api/app.ts'
+import { compileOnce } from '../http/compiled-schemas.ts'
+import { problem } from '../http/problem.ts'
+import { description, pageRoutes, readiness } from '../routes/host-routes.ts'
+import { metrics } from '../routes/metrics.ts'
+import { createStoreChooser } from '../stores/default.ts'
+import { stores } from '../stores/index.ts'
+import type { SqliteStores } from '../stores/sqlite.ts'
+import { serverLoaders } from './kept-source.ts'
+import { createKeptState } from './kept-state.ts'
+
+/** An app whose config can change. */
+export interface ReloadableApp {
+  readonly fetch: (request: Request) => Response | Promise<Response>
+  /** Serves this config from now on. If it throws, the previous one stays. */
+  readonly reload: (config: FunctionConfig) => void
+  /** Ends the open long polls, and stops the sources. */
+  readonly close: () => void
+}
+
+interface ServerParts {
+  /** The address that the server listens on. */
+  readonly host: string
+  readonly log: Log
+  readonly sqlite: SqliteStores
+}
+
+const BINDINGS = { shortcuts: { enforcesLength: true, compile: compileOnce } }
+
+/** Creates the app. It throws as `serve` of functions/node.ts, and so does a reload. */
+export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }: ServerParts): ReloadableApp {
+  const chooseStores = createStoreChooser({ sqlite, log })
+  const state = createKeptState(log)
+  const supported = {
+    // These only name the kinds. Each source gets loaders with a signal of its own.
+    loaders: serverLoaders(AbortSignal.abort()),
+    stores: { ...stores, sqlite: sqlite.open },
+    transports: { ...transports, fetchTrusting: shareConnections() },
+  }
+  let current = build(first)
+
+  function build(config: FunctionConfig): { app: ReturnType<typeof buildApp>; polls: AbortController } {
+    const isOpen = config.auth === undefined
+    if (isOpen && !isLoopback(host)) {
+      const message = `Cannot serve on ${host} without auth in the config. Add a token (rollcall token creates one), or set auth: none.`
+      throw new RollcallError('auth_not_configured', message)
+    }
+    // A dry run finds what this host cannot serve, before the state changes. An app opens nothing until it is called.
+    buildApp({ ...supported, topologies: config.topologies, log: createConsoleLog('silent') })
+    const topologies = chooseStores(config.topologies)
+    const polls = new AbortController()
+    const app = buildApp({
+      ...supported,
+      kept: state.switchTo(topologies),
+      topologies,
+      auth: config.auth ?? 'none',
+      cors: config.cors,
+      warnings: config.warnings,
+      longPoll: polls.signal,
+      compress: gzipSync,
+      log,
+      routes: { ...pageRoutes, '/openapi.json': description, '/readyz': readiness, '/metrics': metrics },
+      ...(isOpen && { guard: createHostCheck() }),
+    })
+    return { app, polls }
+  }
+
+  return {
+    fetch: (request) => current.app.fetch(request, BINDINGS),
+    reload(config) {
+      const previous = current
+      current = build(config)
+      // The callers get 304 and ask again, so the new config checks their tokens.
+      previous.polls.abort()
+    },
+    close() {
+      current.polls.abort()
+      state.close()
+    },
+  }
+}
+
+/** One connection pool for each CA file. Otherwise each source that a reload replaces would leave its sockets open. */
+function shareConnections(): typeof transports.fetchTrusting {
+  const pools = new Map<string, typeof fetch>()
+  return (caFile) => {
+    const pool = pools.get(caFile) ?? transports.fetchTrusting(caFile)
+    pools.set(caFile, pool)
+    return pool
+  }
+}
+
+/**
+ * Without auth only programs on this machine may call. A web page could still use a browser on this machine: its host name resolves to
+ * 127.0.0.1 (DNS rebinding). Such a request has the page's host name in its `Host` header, so this check refuses it.
+ */
+function createHostCheck(): (request: Request) => void {
+  // Callers use the same name again and again. To parse it each time would take a quarter of the time of a 304.
+  let admitted: string | undefined
+  return (request) => {
+    // Some load balancers check the health with HTTP/1.0 and without this header. Every browser sends it.
+    const host = request.headers.get('host') ?? 'localhost'
+    if (host !== admitted) refuseForeignHost(host)
+    admitted = host
+  }
+}
+
+function refuseForeignHost(host: string): void {
+  if (isLoopback(host.replace(/:\d+$/, ''))) return
+  const message = 'The Host header is not localhost, 127.0.0.1 or [::1]. Configure auth to serve other host names.'
+  throw problem('host_forbidden', message)
+}
