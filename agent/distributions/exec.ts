@@ -4,7 +4,7 @@ import type { ExecDistributionConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { excerpt } from '../../core/common/excerpt.ts'
 import { hostOf, isNodeName, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
-import { readName } from '../../core/model/parse-name.ts'
+import { readNodeLines } from '../../core/model/node-list.ts'
 import { runProgram } from '../../runtime/run-program.ts'
 import type { NodeDistribution } from './distribution.ts'
 
@@ -33,8 +33,7 @@ export function createExecDistribution(
 
   async function list(): Promise<NodeName[]> {
     const text = await runProgram(config.list, { signal: closing.signal, timeoutMs: LIST_TIMEOUT_MS })
-    const lines = text.split('\n').flatMap((line) => line.trim() || [])
-    const names = lines.map((line) => readName(line) ?? line)
+    const names = readNodeLines(text)
     // Do not skip a line without a name: it may be a connection, which would then look lost.
     const bad = names.find((name) => !/^[!-~]+@[!-~]+$/.test(name))
     if (bad !== undefined) {

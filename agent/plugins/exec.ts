@@ -1,15 +1,16 @@
 import { type ExecOptions, execOptionsSchema } from '../../core/sources/exec.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import { joinMessages, printable } from '../../core/common/excerpt.ts'
-import { up } from '../../core/model/member.ts'
+import { excerpt, joinMessages, printable } from '../../core/common/excerpt.ts'
+import { type Member, up } from '../../core/model/member.ts'
 import { readEntries } from '../../core/sources/entries.ts'
 import { type Outcome, outcomeOf } from '../../core/sources/outcome.ts'
-import { readList, readName } from '../../core/model/parse-name.ts'
+import { hasMarkup, isFlatList, readNodeLines, withoutMarkup } from '../../core/model/node-list.ts'
+import { readName } from '../../core/model/parse-name.ts'
 import type { Source } from '../../sources/source.ts'
 import { runProgram } from '../../runtime/run-program.ts'
 
 /**
- * Runs a program and reads the nodes that it prints: one name per line, an Elixir or Erlang list, or JSON. The JSON is a list of names or
+ * Runs a program and reads the nodes that it prints: a list as `readNodeLines` reads it, or JSON. The JSON is a list of names or
  * members, or an object with such a list under `members`. Exit code 0 without output means that there is no node. Any other exit code is a failure. An
  * entry without a node name is left out, and the result is then `partial`.
  */
@@ -24,16 +25,12 @@ export const execSource: Source<ExecOptions> = {
 
 /** Reads the output of a program. Throws `bad_output` if the JSON is malformed or no entry is a node. */
 export function parseOutput(text: string): Outcome {
-  const trimmed = text.trim()
-  const entries = /^[[{]/.test(trimmed)
-    ? jsonEntries(trimmed)
-    : trimmed
-        .split('\n')
-        .map((line) => line.trim())
-        .filter(Boolean)
-  const { members, warning } = readEntries(entries.map(asMember))
-  if (warning === undefined)
-    return outcomeOf({ members, warnings: [], emptyReasons: [{ reason: 'the program prints no node' }] })
+  const json = jsonEntries(text)
+  const { members, warning } = readEntries((json ?? readNodeLines(text)).map(asMember))
+  if (warning === undefined) {
+    const warnings = json === undefined ? markupWarnings(members) : []
+    return outcomeOf({ members, warnings, emptyReasons: [{ reason: 'the program prints no node' }] })
+  }
   if (members.length === 0)
     throw badOutput(
       joinMessages([`The program printed no valid node: ${warning}`, 'Print one node name per line, or JSON.']),
@@ -41,13 +38,25 @@ export function parseOutput(text: string): Outcome {
   return { outcome: 'partial', members, reason: warning }
 }
 
-function jsonEntries(text: string): unknown[] {
+/** Such a name is valid, but the node that was meant would look delisted and be disconnected. */
+function markupWarnings(members: readonly Member[]): string[] {
+  const suspect = members.find(({ node }) => hasMarkup(node))
+  if (suspect === undefined) return []
+  const fact = `The name ${excerpt(suspect.node)} seems to include a comment, a bullet or other punctuation.`
+  return [`${fact} Correct it, or print JSON if it is right.`]
+}
+
+/** Returns undefined if the output is not meant as JSON. */
+function jsonEntries(text: string): unknown[] | undefined {
+  const plain = withoutMarkup(`${text}\n`)
+  if (!/^[[{]/.test(plain)) return undefined
   let parsed: unknown
   try {
-    parsed = JSON.parse(text)
+    // Not `plain`: a string in JSON may look like a comment.
+    parsed = JSON.parse(text.trim())
   } catch (cause) {
     // Elixir and Erlang print a list of atoms.
-    if (/^\[[^[\]{};]*\]$/.test(text)) return readList(text)
+    if (isFlatList(plain)) return undefined
     throw badOutput(
       `The program's output starts with [ or {, but is not valid JSON: ${printable((cause as Error).message)}`,
       cause,

@@ -10,6 +10,7 @@ import { locatedError } from './text/error-position.ts'
 import { nearest } from '../schema/did-you-mean.ts'
 import { RollcallError } from '../common/error.ts'
 import { quoteName } from '../common/excerpt.ts'
+import { nodeListWarnings } from './node-lists.ts'
 import type { NameRule } from '../model/allowlist.ts'
 import { isErlangName } from '../model/node-name.ts'
 import { expectedName } from '../model/parse-name.ts'
@@ -186,7 +187,11 @@ export function parseConfig(raw: unknown, origin: ConfigOrigin = INLINE): Config
     requireUsable(values)
     const config = buildConfig(raw, values.given, origin)
     const warn = warnIn(raw, origin.file)
-    const warnings = [...durationWarnings(configSchema, raw, warn), ...valueWarnings(values, warn)]
+    const warnings = [
+      ...durationWarnings(configSchema, raw, warn),
+      ...valueWarnings(values, warn),
+      ...nodeListWarnings(values.given, warn),
+    ]
     return warnings.length === 0 ? config : { ...config, warnings }
   } catch (error) {
     throw locatedError(error instanceof RangeError ? tooManyErrors(origin.file) : error, raw, origin)

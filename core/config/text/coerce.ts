@@ -1,6 +1,10 @@
 import * as z from 'zod/mini'
 import { expectation, valueAt, variableOf } from '../../schema/errors.ts'
+import { readNodeList } from '../../model/node-list.ts'
 import { readList } from '../../model/parse-name.ts'
+
+/** The options that list nodes or hosts, and so may have comments. In a command, `#` and `-` are arguments. */
+export const NODE_LIST = /^(nodes|hosts|allow|match)$/
 
 /**
  * Validates `given`, which is `raw` with its variables replaced. A string that came from `${NAME}` is coerced to the type that its option
@@ -32,15 +36,22 @@ function coerceTypes(given: unknown, issues: readonly z.core.$ZodIssue[], raw: u
     const written = valueAt(raw, path)
     // A string that merely contains a variable is never split into a list: it may be a command with quotes.
     const isTyped = key === 'port' || (issue.expected === 'array' ? variableOf(written) : parent[key] !== written)
-    const typed = isTyped && typeof parent[key] === 'string' ? typedAs(issue.expected, parent[key]) : undefined
+    const typed = isTyped && typeof parent[key] === 'string' ? typedAs(issue.expected, parent[key], key) : undefined
     if (typed !== undefined) parent[key] = typed
     return typed !== undefined
   })
   return changes.includes(true)
 }
 
-function typedAs(expected: string, text: string): unknown {
-  if (expected === 'array') return readList(text)
+function listOf(text: string, key: string): string[] {
+  if (!NODE_LIST.test(key)) return readList(text)
+  const entries = readNodeList(text)
+  // A filter cannot be empty. If all of it is commented out, the text stays as one pattern that matches no node.
+  return entries.length > 0 || key === 'nodes' ? entries : [text]
+}
+
+function typedAs(expected: string, text: string, key: PropertyKey): unknown {
+  if (expected === 'array') return listOf(text, key as string)
   if (expected === 'boolean') return /^(true|false)$/i.test(text) ? /^t/i.test(text) : undefined
   return expected === 'number' && /^-?\d+(\.\d+)?$/.test(text) ? Number(text) : undefined
 }

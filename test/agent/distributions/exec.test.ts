@@ -134,3 +134,8 @@ test('if no process can be started, the call fails and the agent continues', () 
   const printed = execFileSync('sh', shell, { encoding: 'utf8' })
   assert.deepEqual(JSON.parse(printed), ['fulfilled', 'program_failed'])
 })
+
+test('a node that is commented out in the list is not connected', async (t) => {
+  const { mesh } = await setUp(t, { list: `echo '# peers'; echo '#old@10.0.0.9'; echo '- ${B}'` })
+  assert.deepEqual(await mesh.list(), [B])
+})

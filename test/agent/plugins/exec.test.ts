@@ -234,6 +234,6 @@ sourceContract({
 })
 
 test('an error about the output of a program has no direction mark', () => {
-  assert.throws(() => parseOutput('not\u202e one'), { message: /"not\\u202e one"/ })
+  assert.throws(() => parseOutput('not\u202e one'), { message: /"not one"/ })
   assert.throws(() => parseOutput('{"a": \u202e}'), { message: /^[ -~]+$/ })
 })

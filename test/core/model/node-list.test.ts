@@ -1,0 +1,116 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { parseOutput } from '../../../agent/plugins/exec.ts'
+import { parseConfig } from '../../../core/config/config.ts'
+import { readNodeLines } from '../../../core/model/node-list.ts'
+
+const [A, B, OLD] = ['app@10.0.0.1', 'app@10.0.0.2', 'app@10.0.0.9'] as const
+
+function load(web: object, LIST = '', more = {}) {
+  const raw = { topologies: { web: { sources: [], ...web } }, ...more }
+  const { topologies, warnings = [] } = parseConfig(raw, { file: 'test', env: { LIST } })
+  return { ...topologies.web, options: topologies.web?.sources[0]?.options, warnings }
+}
+
+const loadNodes = (nodes: unknown, variable?: string) => load({ sources: [{ static: { nodes } }] }, variable)
+
+function printed(text: string): string[] {
+  const { outcome, members } = parseOutput(text)
+  return [outcome, ...members.map(({ node }) => node)]
+}
+
+const SAME: readonly string[] = [
+  ...['#', '# ', '  ## ', '%', '%% ', '//', ';', '; ', '-- ', '- #'].map((mark) => `${A}\n${mark}${OLD}\n${B}`),
+  ...['- ', '  * ', '• ', '1. ', '2)\t'].map((bullet) => `${bullet}${A}\n${bullet}${B}`),
+  `# Zoë's nodes [prod]\n\n${A} # was ${OLD}\n${B}\t// new`,
+  `#${OLD}, ${OLD}\n${A}, ${B},`,
+  `${A} ${B} #${OLD}`,
+  `${A}\n/*\n${OLD}\n*/\n${B}`,
+  `\ufeff#${OLD}\r\n${A}\u00a0\r\n\u200b\r\n${B}\r\n`,
+  `${A};;\n;;\n${B};;`,
+  `${A} ; ${B}`,
+  `---\n- "${A}"\n- '${B}'`,
+  `'${A}'.% first\n'${B}'.`,
+  `${A}, ${B}.`,
+  `% all\n['${A}',\n %'${OLD}',\n '${B}'].`,
+  `[\n  :"${A}",\n  # :"${OLD}",\n  :"${B}",\n]`,
+  `[\n  "${A}",\n  // "${OLD}",\n  "${B}"\n]`,
+  `~w(${A} ${B})a`,
+]
+
+for (const text of SAME) {
+  test(`${JSON.stringify(text)} reads like a clean list, from a program and from a variable`, () => {
+    assert.deepEqual(printed(text), ['complete', A, B])
+    const { options, warnings } = loadNodes('${LIST}', text)
+    assert.deepEqual([options?.nodes, warnings], [[A, B], []])
+  })
+}
+
+test('a list whose nodes are all commented out is empty, but an unfilled template is an error', () => {
+  assert.deepEqual(printed(`# ${A}\n`), ['complete'])
+  assert.deepEqual(loadNodes('${LIST}', `#${A}`).options?.nodes, [])
+  for (const text of ['%NODES%', '#{nodes}']) assert.throws(() => loadNodes('${LIST}', text), { code: 'config' })
+})
+
+test('a mark inside a name, in JSON or in a command starts no comment', () => {
+  for (const name of ['app@fe80::1%eth0', 'a#b@h', 'a@http://h/x', 'job@zone=a,rack=1', 'app@web.internal.']) {
+    assert.deepEqual(printed(name), ['complete', name])
+  }
+  assert.deepEqual(printed('[{"node":"#a@h","meta":{"rack":"no #1"}}]'), ['complete', '#a@h'])
+  const { options } = load({ sources: [{ exec: { command: '${LIST}' } }] }, 'list\n--all\n%s')
+  assert.deepEqual(options?.command, ['list', '--all', '%s'])
+})
+
+test('an unclear line makes the response partial, is named, and adds no node by a guess', () => {
+  const lines = [`${B} (retired)`, `error: ${B} is down`, `${B}, #${OLD}, c@h`, `NODES=${B}`]
+  for (const line of [...lines, `-${B}`, `'${B}`, `${B}#old`, `${B},web`, `~~${B}~~`, 'app@box.']) {
+    const { outcome, members, reason = '' } = parseOutput(`${A}\n${line}\n`)
+    assert.equal(outcome, 'partial', line)
+    assert.ok(reason.includes(line), reason)
+    assert.ok(!members.some(({ node }) => node === B || node === OLD), line)
+  }
+  assert.deepEqual(printed(`[:"${A}", nil]`), ['partial', A])
+})
+
+test('a name with markup in the config is kept with a warning, and hides no later node', () => {
+  for (const odd of [`#${OLD}`, `//${OLD}`, `*${OLD}`, `NODES=${OLD}`]) {
+    for (const { options, warnings } of [loadNodes([A, odd, B]), loadNodes('${LIST}', `${A},${odd},${B}`)]) {
+      assert.deepEqual(options?.nodes, [A, odd, B])
+      assert.equal(warnings[0]?.code, 'bad_node_name')
+      assert.match(warnings[0].message, /nodes: entry 2/)
+    }
+  }
+})
+
+test('a host or a pattern that is commented out is neither queried nor allowed', () => {
+  const hosts = 'one # first\n# old\ntwo'
+  assert.deepEqual(load({ hosts: '${LIST}' }, hosts).hosts, ['one', 'two'])
+  assert.deepEqual(load({ sources: [{ epmd: { hosts: '${LIST}' } }] }, hosts).options?.hosts, ['one', 'two'])
+  const member = { distribution: { beam: { mode: 'member', cookie: 'c', allow: '${LIST}' } } }
+  const { allow, warnings } = load({}, '*@one\n# *@old', member)
+  assert.deepEqual([allow, warnings], [['*@one'], []])
+  assert.deepEqual(load({}, '# old@*', member).allow, ['# old@*'])
+})
+
+test('an error in a list of the config says what to write', () => {
+  const mistakes: [nodes: unknown, variable: string, message: RegExp][] = [
+    [`${A}\n${B}\n`, '', /Write a YAML list/],
+    [[`${A} ${B}`], '', /one entry on each line/],
+    [[A, null], '', /# before its dash/],
+    [null, '', /nodes: \[]/],
+    [['${LIST}'], `${A},${B}`, /LIST has several entries/],
+    ['${LIST}', `${A} # database ${B}`, /where a comment in LIST ends/],
+    ['${LIST}', `Nodes:\n${A}`, /start each comment with #/],
+  ]
+  for (const [nodes, variable, message] of mistakes) {
+    assert.throws(() => loadNodes(nodes, variable), { code: 'config', message })
+  }
+  assert.throws(() => load({ hosts: '${LIST}' }, 'one;two'), { message: /semicolons in LIST/ })
+})
+
+test('long runs of markup do not hang the reader', () => {
+  for (const piece of [' ', ';', ' /*', '#', '.', '1', '@', '\t-']) {
+    const run = piece.repeat(100_000)
+    assert.equal(readNodeLines(`${A}\n${run}x\nx #x${run}`)[0], A)
+  }
+})
