@@ -1,6 +1,7 @@
 // Declares every command and flag, and the text of `--help`. Each command is a function that returns the exit code. The simple ones are in
 // commands/; init/, doctor/ and config/ have their own directories. docs/reference/cli.md documents them all.
 import { Argument, Command, CommanderError, Option } from 'commander'
+import { readNodeList } from '../core/model/node-list.ts'
 import { readList } from '../core/model/parse-name.ts'
 import { printError, writeStdout } from './shared/print.ts'
 import { runAsProcess, endAtSignal } from './shared/own-process.ts'
@@ -138,7 +139,7 @@ function createProgram(exit: (code: number) => void): Command {
     .option(
       '--connected <nodes>',
       'assume these nodes are connected, comma-separated (default: ask the agent or the nodes)',
-      list,
+      (text) => readNodeList(text).join(),
     )
     .option(...state)
     .option(...json)

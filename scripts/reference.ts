@@ -32,6 +32,8 @@ topologies:
       - static: { nodes: "\${NODES:-}" } # NODES="app@10.0.0.5, app@10.0.0.6"
 \`\`\`
 
+A variable for \`nodes\`, \`hosts\`, \`allow\` or \`match\` may have [comments and bullets](sources.md#node-lists).
+
 Values lose invisible characters, surrounding spaces, and quotes around a variable's value. Cookies, the gossip \`secret\`, \`meta\`, plugin options and program
 arguments do not, because other programs read them too. A variable's value is never expanded again.
 

@@ -98,7 +98,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'agent.token':
     'A bearer token (at least 16 characters) for remote access to the status page, /v1/plan and /v1/mesh. `rollcall token` prints one.',
   'agent.control':
-    "The Unix socket path (at most 103 bytes) for leave, discover, pause and resume. Default: <agent.state>.sock (control.sock for state.json), else in the user's temporary directory.",
+    "The Unix socket path (at most 103 bytes) for commands such as leave and reload. Default: <agent.state>.sock (control.sock for state.json), else in the user's temporary directory.",
   'agent.state': "A file that keeps the agent's state across restarts. Default: none.",
   'agent.leaveOnExit': 'Leave the cluster when the agent stops. Not for a controller.',
 
