@@ -24,6 +24,7 @@ import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import { defaultPolicy } from '../../core/model/policy.ts'
 import type { BootListenerOptions } from '../../beam/boot-listener.ts'
 import type { LocalNode } from '../../beam/channel.ts'
+import { isAtom } from '../../beam/etf/term.ts'
 import type { SocketSeam } from '../../beam/open-socket.ts'
 import { type Clock, systemClock } from '../../runtime/clock.ts'
 import { emitEvent } from '../../runtime/emit-event.ts'
@@ -53,7 +54,7 @@ import { type ClusterContext, createNodeTable, type NodeTable, notListed } from 
 import { createLostPairs } from './lost-pairs.ts'
 import { createRelayScan } from './names/relayed-scan.ts'
 import { describeHealed, reviewSides } from './joins/healed-partitions.ts'
-import { createManualRemovals, ownedElsewhere, removeNode } from './removals.ts'
+import { createManualRemovals, type ManualRemovals, ownedElsewhere, removeNode } from './removals.ts'
 import { followRotation } from './connections/cookie-rotation.ts'
 import type { NodeGroup } from './node-group.ts'
 import type { NodeHandle } from './node-handle.ts'
@@ -103,7 +104,6 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
   const noteChange = () => subscribers.forEach((notify) => notify())
   const leaveNotices = createLeaveNotices(clock.now)
   const identity = createIdentity(wireNames(self, { isDefault: isDefaultName }), log)
-  for (const local of identity.nodes) receiveLeaveNotices(local, leaveNotices)
   const connector = seams.connector ?? createConnector(config, { ...seams, identity, cookies, settings, clock, env })
   const table: NodeTable = createNodeTable({
     clock,
@@ -131,6 +131,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
     onRestart: (node) => leaveNotices.note(node, 'stays'),
   })
   const removals = createManualRemovals(context, { connections, leaveNotices })
+  for (const local of identity.nodes) receiveLeaveNotices(local, leaveNotices, removals)
   if (config.cookieFile !== undefined) void followRotation(context, connections)
   void sendHeartbeats(context)
   const joins = createJoins(context, reportPartitions)
@@ -208,7 +209,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
         leaveNotices: leaveNotices.ages(),
         awake: new Set(namesWhere(({ isAwake }) => isAwake)),
         silent: new Map(silent.map(({ node, heardAt = clock.now() }) => [node, heardAt])),
-        departed: Object.keys(leaveNotices.ages()).filter((node) => !records.has(node)),
+        departed: removals.departed(),
         ended: new Set(namesWhere(hasEnded)),
         unlisted: [
           ...unlistedPeers(views.values(), (node) => records.has(node)),
@@ -301,9 +302,11 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
 }
 
 /** Records the leave notices that nodes send to `local`. They go to hidden nodes too. erlang/leave-notices.ts explains the protocol. */
-function receiveLeaveNotices(local: LocalNode, leaveNotices: LeaveNotices): void {
+function receiveLeaveNotices(local: LocalNode, leaveNotices: LeaveNotices, removals: ManualRemovals): void {
   const mailbox = local.open((signal, { peer }) => {
-    const notice = signal.type === 'message' ? readNotice(signal.term, peer) : undefined
+    if (signal.type !== 'message') return
+    if (isAtom(signal.term, 'removed')) removals.noteRemoved(peer)
+    const notice = readNotice(signal.term, peer)
     if (notice !== undefined) leaveNotices.note(peer, notice.intent)
   })
   local.register(AGENT_PROCESS, mailbox)

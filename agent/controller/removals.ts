@@ -4,8 +4,9 @@
 // sources list it. A planned removal is made only by the node's owner: see watcher-process.ts.
 //
 // When an operator removes a node, other controllers and agents still have it in its grace period, and would dial it.
-// So the node first sends them a leave notice, as its own agent would. A controller forgets a node that has sent one,
-// is not listed and has no peer. The notice is withdrawn if the removal fails, or when the node has joined again.
+// So the node first sends them a leave notice, as its own agent would, which all versions understand. It also sends
+// `removed` to the controllers, and they forget it once it has no peer. The notice is withdrawn if the removal fails,
+// or when the node has joined again.
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
@@ -51,7 +52,11 @@ export async function removeNode(table: NodeTable, node: NodeName, signal: Abort
 export interface ManualRemovals {
   /** See `ClusterDriver`. */
   readonly remove: (node: NodeName) => Promise<void>
-  /** Stops watching the nodes that have left for good. One of them could otherwise be taken for the mesh. */
+  /** Call it when a node has sent `removed`. */
+  noteRemoved(node: NodeName): void
+  /** The removed nodes that the controller no longer watches. */
+  departed(): NodeName[]
+  /** Stops watching the removed nodes that have no peer. One of them could otherwise be taken for the mesh. */
   dropDeparted(): void
   /** Withdraws the leave notices of the removed nodes that have joined again. */
   withdrawNotices(): void
@@ -137,8 +142,11 @@ export function createManualRemovals(
       table.delete(node)
     },
 
+    noteRemoved: (node) => void removed.add(node),
+    departed: () => [...removed].filter((node) => !records.has(node)),
+
     dropDeparted() {
-      for (const node of Object.keys(leaveNotices.ages())) {
+      for (const node of removed) {
         const record = records.get(node)
         if (record?.link.phase !== 'open' || record.removal !== undefined || record.boot?.isHeld) continue
         if (!facts().planned.listed.has(node) && peersOf(node).length === 0) table.delete(node)
@@ -149,8 +157,13 @@ export function createManualRemovals(
       for (const node of removed) {
         const { planned, hasLeaveNotice } = facts()
         if (records.get(node)?.removal !== undefined) continue
-        if (planned.listed.has(node) && views.has(node) && table.isInMesh(node)) withdrawNotice(node)
-        else if (!hasLeaveNotice(node)) removed.delete(node)
+        if (!planned.listed.has(node)) {
+          if (!hasLeaveNotice(node)) removed.delete(node)
+          continue
+        }
+        // The peers can be told only over the node's new connections.
+        if (views.has(node) && table.isInMesh(node)) withdrawNotice(node)
+        else leaveNotices.note(node, 'stays')
       }
     },
   }

@@ -143,7 +143,7 @@ export interface ConnectionReport extends UnexpectedNodes {
   readonly silent: ReadonlyMap<NodeName, number>
   /** At a controller: the nodes that have shut down in order. */
   readonly ended: ReadonlySet<NodeName>
-  /** At a controller: the nodes that have sent a leave notice, and that it no longer watches. */
+  /** At a controller: the nodes that an operator has removed. The plan forgets them unless they are listed. */
   readonly departed?: readonly NodeName[]
   /** At a controller: the connected nodes that have not joined, because their `global:sync` hangs. */
   readonly unsynced?: readonly NodeName[]

@@ -94,8 +94,9 @@ const WATCHER = `
     end
   end,
   Announce = fun(Intent) ->
-    Notice = {says, node(), Intent, self()},
-    [erlang:send({${AGENT_PROCESS}, Peer}, Notice, [noconnect, nosuspend]) || Peer <- nodes(connected)],
+    Send = fun(Peer, Term) -> erlang:send({${AGENT_PROCESS}, Peer}, Term, [noconnect, nosuspend]) end,
+    [Send(Peer, {says, node(), Intent, self()}) || Peer <- nodes(connected)],
+    [Send(Peer, removed) || Intent =:= leaves, Peer <- nodes(hidden)],
     true
   end,
   Handle = fun
