@@ -159,7 +159,7 @@ export function createStateWriter(
 ): StateWriter {
   let offered: StoredState | undefined
   let writing: Promise<void> | undefined
-  let lastWrite = Promise.resolve()
+  let lastWrite: Promise<void> = Promise.resolve()
   let isPaused = wasPaused
   let failing = false
 

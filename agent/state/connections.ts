@@ -32,10 +32,13 @@ export function recordList(
     recordFault(state, describeError(result.thrown), turn)
     return undefined
   }
+  const hasRestarted = result.incarnation !== state.connections.report?.incarnation
   state.connections.report = result
   state.connections.links = new Set(result.connected)
   recordFault(state, result.stale, turn)
   emitConnectionChanges(state, turn, result.drops)
+  // The peers are not to blame for the connections that ended with this node.
+  if (hasRestarted) state.connections.drops.byNode.clear()
   emitSilence(state, result, turn)
   return result
 }

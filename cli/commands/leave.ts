@@ -35,8 +35,13 @@ async function leaveWithoutAgent(options: CommonOptions): Promise<CommandResult>
   const { config, log } = await loadAgentConfig(options)
   refuseMember(config, { file: options.config, command: 'leave without an agent on agent.control' })
   const assembled = assembleAgent(config, { log })
-  const { warning } = await assembled.leave().finally(() => assembled.agent.stop())
-  return { warning: warning ?? (await describeRemainingPeers(config)) }
+  let result: CommandResult
+  try {
+    result = await assembled.leave()
+  } finally {
+    await assembled.agent.stop()
+  }
+  return { warning: result.warning ?? (await describeRemainingPeers(config)) }
 }
 
 /** Without a state file, this command does not know the members. So it asks the node for all its visible peers. */

@@ -156,6 +156,8 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   async function list(): Promise<NodeName[]> {
     const result = await run(config.list ?? ['erlang', 'nodes', 'connected'], [])
     if (config.list === undefined) await sidecar.untilReported(namesOf(result))
+    // No report takes the drops of connections that the cluster does not use.
+    else sidecar.drops.take([])
     return namesOf(result).filter((node) => !names.includes(node))
   }
 

@@ -9,7 +9,7 @@ import { findings, listing, sidecarOf, skip, startNodes, urlOf } from './cluster
 
 const RELOADS = 200
 const BROKEN = ['topologies: [', '', listing(['no name']), { topology: { sources: [{ './missing.mjs': {} }] } }]
-const REPORTING = ['env', `NODE_OPTIONS=--import=${new URL('report-resources.js', import.meta.url)}`]
+const REPORTING = ['env', `NODE_OPTIONS=--import=${new URL('report-resources.js', import.meta.url).href}`]
 const agent = { listen: '127.0.0.1:0' }
 
 /** Like a kubelet's probe, it uses a new connection. */
