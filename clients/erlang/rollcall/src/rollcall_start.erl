@@ -69,10 +69,16 @@ is_settled([], #start{plan = {_, true}} = Start) ->
 is_settled([], _) ->
     false;
 is_settled(Peers, Start) ->
+    Connections = connections(),
     are_dials_over(Peers, Start) andalso
         sync(nodes(), Start) andalso
         peers(Start) =:= Peers andalso
+        connections() =:= Connections andalso
         are_dials_over(Peers, Start).
+
+%% `global:sync/0' also returns when the peer that it waits for disconnects. That peer may be back at once, unsynced.
+connections() ->
+    lists:sort(nodes(visible, #{connection_id => true})).
 
 peers(#start{plan = Plan}) ->
     Hidden = [Node || {Listed, _} <- [Plan], Node <- nodes(hidden), lists:member(atom_to_binary(Node), Listed)],

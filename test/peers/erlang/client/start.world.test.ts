@@ -1,12 +1,23 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { releases } from '../../../support/otp.ts'
-import { soon } from '../../../support/until.ts'
+import { soon, until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { type Lab, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
 import { meshOf } from './erlang-client.ts'
 
 const ELECT = 'yes = global:register_name(leader, spawn(timer, sleep, [infinity]))'
+// A sync needs this lock. A suspended `global` would block it too, but OTP does not recover from a reconnect meanwhile.
+const HOLD_LOCK = `Caller = self(),
+  register(lock_holder, spawn(fun() ->
+    global:set_lock({global, self()}, [node()]),
+    Caller ! locked,
+    timer:sleep(infinity)
+  end)),
+  receive locked -> ok end`
+// The processes that wait in `global:sync()` each have one of these.
+const SYNCERS = `[Pid || Pid <- processes(),
+  process_info(Pid, current_function) =:= {current_function, {global, sync_loop, 2}}]`
 
 /** Starts the client, and returns what the next child of a supervisor would see. */
 async function seenAtStart(lab: Lab, peer: Peer, more = PATIENT) {
@@ -50,6 +61,34 @@ for (const otp of releases) {
       await frozen.kill()
       await untilStatus(added, 'joined', 'true')
       await meshOf([...running, added])
+    })
+
+    it('has not joined while global cannot sync, even after a reconnect, and has once it can', async (t) => {
+      const lab = await openLab(t, otp)
+      const [member] = await lab.cluster([1])
+      await member.evaluate(`${ELECT}, ${HOLD_LOCK}`)
+      const added = await lab.boot(2)
+      async function assertWaitsForSync(): Promise<void> {
+        const isDecided = `${SYNCERS} =/= [] orelse maps:get(joined, rollcall:status())`
+        await until('the sync', async () => (await added.evaluate(isDecided)) === 'true')
+        assert.equal(await statusOf(added, 'joined'), 'false')
+      }
+      assert.equal((await seenAtStart(lab, added, 'join_timeout => 500')).joined, false)
+      await assertWaitsForSync()
+
+      // The disconnect ends the sync, and the client learns of that only when the member is connected again.
+      await added.evaluate(`[Syncer] = ${SYNCERS},
+        Ended = monitor(process, Syncer),
+        erlang:suspend_process(Syncer),
+        erlang:disconnect_node('${member.node}'),
+        (fun Dial() -> net_kernel:connect_node('${member.node}') orelse Dial() end)(),
+        erlang:resume_process(Syncer),
+        receive {'DOWN', Ended, _, _, _} -> ok end`)
+      await assertWaitsForSync()
+
+      await member.evaluate('exit(whereis(lock_holder), kill)')
+      await untilStatus(added, 'joined', 'true')
+      assert.equal(await added.evaluate('is_pid(global:whereis_name(leader))'), 'true')
     })
 
     it('returns after join_timeout while the function is down, and a longer one waits for the function', async (t) => {
