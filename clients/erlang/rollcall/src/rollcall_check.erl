@@ -20,6 +20,8 @@
 -define(RESPONSE, 2000).
 %% How long a probe runs before the opposite direction is tried too.
 -define(HEAD_START, 1000).
+%% `global' sleeps for up to 750 ms in these retries. After them, the dials go ahead without its lock.
+-define(LOCK_RETRIES, 2).
 
 -record(member, {node :: node(), group :: rollcall_group:group(), has_client = false :: boolean()}).
 
@@ -131,7 +133,7 @@ commit({Ours, Theirs}, Dials, Other, #{sides := {OwnNodes, _}} = Check) ->
             Results = rollcall_parallel:map(fun probe/1, [{From, To} || From <- Ours, To <- Late]),
             case [Failure || {#member{}, _} = Failure <- Results] of
                 [] ->
-                    rollcall_parallel:map(fun dial/1, Dials),
+                    dial_pairs(Dials, Other),
                     connect_late(Ours, Late, Known, Other),
                     dialled;
                 _ ->
@@ -140,6 +142,17 @@ commit({Ours, Theirs}, Dials, Other, #{sides := {OwnNodes, _}} = Check) ->
         _ ->
             again
     end.
+
+%% 200 ms after the first connection, `global' dials the remaining pairs from both ends. If a firewall drops the dial of
+%% the node with the higher name, that node refuses the opposite one as simultaneous, and both fail. A dial that the
+%% other group has to make is the sign of such a firewall, and is relayed, so it can be late. This node then holds the
+%% lock that `global' needs for the merge, until the dials have ended.
+dial_pairs(Dials, Other) ->
+    Lock = {global, self()},
+    IsOneWay = lists:any(fun({#member{group = Group}, _}) -> Group =:= Other end, Dials),
+    IsLocked = IsOneWay andalso global:set_lock(Lock, [node()], ?LOCK_RETRIES),
+    rollcall_parallel:map(fun dial/1, Dials),
+    [global:del_lock(Lock, [node()]) || IsLocked].
 
 %% A simultaneous join may still fail, so its nodes are dialled only once they are members. If that join is the later
 %% one, the probes were made from its side.

@@ -10,6 +10,12 @@ import { lossesOf, meshOf } from './erlang-client.ts'
 const RELEASED = '9a30122'
 const NEW_CONNECTION = 'tcp flags & (syn | ack) == syn'
 const PROBE = '{rollcall_handshake, probe, 1}'
+// `global` calls this each time that it wants to merge two groups.
+const MERGE_ATTEMPT = '{global, is_global_lock_set, 0}'
+const HOLD_NEXT_DIAL = `sys:install(net_kernel, {fun
+  (_, {in, {'$gen_call', _, {connect, _, _}}}, _) -> receive continue -> done end;
+  (State, _, _) -> State
+end, none})`
 
 for (const otp of joinReleases) {
   describe(`the client on OTP ${otp} joins`, labSuite(otp), () => {
@@ -26,6 +32,23 @@ for (const otp of joinReleases) {
         await meshOf(peers)
       }
       assert.equal(await lossesOf(peers), 0)
+    })
+
+    it('through such a firewall, although the member that has to dial is slower than global', async (t) => {
+      // The new node is not listed, so it makes the check itself.
+      const lab = await openLab(t, otp, { listed: [1, 2] })
+      const [slow, contact] = await lab.cluster([1, 2])
+      filterPackets(lab.host(1), `ip saddr ${lab.host(3).address} ${NEW_CONNECTION} drop`)
+      const added = await lab.boot(3)
+      await added.evaluate(`1 = erlang:trace_pattern(${MERGE_ATTEMPT}, true, [call_count])`)
+      await slow.evaluate(HOLD_NEXT_DIAL)
+      await lab.start(added, 'join_timeout => 0')
+      const hasDialled = `ets:member(sys_dist, '${slow.node}')`
+      const hasRetried = `element(2, erlang:trace_info(${MERGE_ATTEMPT}, call_count)) >= 3`
+      await until("global's turn", async () => (await added.evaluate(`${hasDialled} orelse ${hasRetried}`)) === 'true')
+      await slow.evaluate('net_kernel ! continue')
+      await meshOf([slow, contact, added])
+      assert.equal(await lossesOf([slow, contact, added]), 0)
     })
 
     it('with one probe of each member', async (t) => {
