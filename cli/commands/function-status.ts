@@ -16,6 +16,7 @@ type MemberHealth = HealthDocument['members'][number]
 // These fit on one screen. `--json` has everything.
 const MAX_REASONS = 10
 const MAX_MEMBERS = 20
+const DEPLOY_REASONS = new Set(['connection_closed', 'disconnect'])
 // A cold start and the function's own wait for its sources can exceed a client's usual 5 s.
 const TIMEOUT_MS = 10_000
 // The URL of one of the function's routes selects that topology.
@@ -88,6 +89,22 @@ function describeHealth({ topology, status, message, reasons, members }: HealthD
     ...reasons.slice(1, MAX_REASONS).map((reason) => `  ${reason.message}`),
     ...(shown.length > 0 ? ['members'] : []),
     ...shown.map((member) => `  ${member.status.padEnd(9)}  ${member.node.padEnd(width)}  ${describeReport(member)}`),
+    ...(more > 0 ? [`  and ${more} more: --json lists them`] : []),
+    ...describeDisconnects(members),
+  ]
+}
+
+/** Each deploy closes many connections, so the other reasons come first, and then the highest counts. */
+function describeDisconnects(members: readonly MemberHealth[]): string[] {
+  const all = members.flatMap(({ node, report }) => report?.disconnects?.map((each) => ({ ...each, at: node })) ?? [])
+  if (all.length === 0) return []
+  const rankOf = (reason: string) => Number(DEPLOY_REASONS.has(reason))
+  const shown = all.toSorted((a, b) => rankOf(a.reason) - rankOf(b.reason) || b.count - a.count).slice(0, MAX_REASONS)
+  const width = Math.max(...shown.map(({ at }) => at.length))
+  const more = all.length - shown.length
+  return [
+    'disconnects since each node started',
+    ...shown.map(({ at, count, reason, node }) => `  ${at.padEnd(width)}  ${count} ${reason}, last from ${node}`),
     ...(more > 0 ? [`  and ${more} more: --json lists them`] : []),
   ]
 }

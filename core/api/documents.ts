@@ -95,6 +95,7 @@ export const healthDocumentSchema = z.object({
           missing: z.optional(
             z.array(z.object({ node: z.string(), code: z.optional(z.string()), unexpected: z.optional(z.boolean()) })),
           ),
+          disconnects: z.optional(z.array(z.object({ reason: z.string(), count: z.number(), node: z.string() }))),
         }),
       ),
     }),

@@ -8,7 +8,7 @@ import type { NodeName } from '../model/node-name.ts'
 import { faultsOf } from './faults.ts'
 import { type Gap, gapsOf, type Reporter } from './gaps.ts'
 import { describeUnknown, describeFaults, type UnknownCode, type HealthReason } from './reasons.ts'
-import type { MissingPeer, StoredReport } from './report.ts'
+import type { DisconnectCount, MissingPeer, StoredReport } from './report.ts'
 
 /** The statuses of a cluster. */
 export const HEALTH_STATUSES = ['connected', 'degraded', 'unknown'] as const
@@ -16,6 +16,9 @@ export const HEALTH_STATUSES = ['connected', 'degraded', 'unknown'] as const
 export const MEMBER_STATUSES = ['degraded', 'unknown', 'leaving', 'connected'] as const
 /** Above this many members, the health omits each one's missing peers. It could exceed the size limit of a response. */
 export const MAX_DETAILED_MEMBERS = 1_000
+
+// The same size limit leaves room for each member's latest reasons only.
+const MAX_SHOWN_REASONS = 3
 
 /** A node's last report, and until when it counts, in ms since the Unix epoch. */
 export interface KeptReport {
@@ -60,6 +63,8 @@ interface ReportSummary extends Pick<StoredReport, 'version' | 'connected' | 'ex
   /** The report no longer counts: it is too old, or a later one contradicts it. It then has no `missing`. */
   readonly outdated?: true
   readonly missing?: readonly MissingPeer[] | undefined
+  /** The latest reasons for its disconnects. Absent if there were none, and wherever `missing` is. */
+  readonly disconnects?: readonly DisconnectCount[] | undefined
 }
 
 /** Derives the health of a cluster, in time linear in the number of members. */
@@ -91,7 +96,8 @@ export function deriveHealth(input: HealthInput): Health {
     if (!reporters.has(node)) return { node, status: own, report: { ...summary, outdated: true } }
     if (members.length > MAX_DETAILED_MEMBERS) return { node, status: own, report: summary }
     const missing = report.missing.map(({ since: _since, ...peer }) => peer)
-    return { node, status: own, report: { ...summary, missing } }
+    const disconnects = report.disconnects?.slice(0, MAX_SHOWN_REASONS)
+    return { node, status: own, report: { ...summary, missing, ...(disconnects?.[0] && { disconnects }) } }
   }
 
   return {

@@ -6,10 +6,16 @@ import type { NodeName } from '../model/node-name.ts'
 
 /** How many missing peers a report names. The counts cover the others. */
 export const MAX_MISSING = 10
+/** How many reasons for disconnects a report has. A node counts further ones as `other`. */
+export const MAX_DISCONNECT_REASONS = 10
 /** While its report changes or has missing peers, a node sends it this often, in ms. So does the Erlang client. */
 export const REPORT_INTERVAL_MS = 5_000
 
 const MAX_TEXT_LENGTH = 64
+// The length of an atom.
+const MAX_NAME_LENGTH = 255
+// A reason becomes the label of a metric.
+const SHORT_ATOM = /^[a-z][a-z0-9_]{0,39}$/
 
 /** An expected peer that a node is not connected to. */
 export interface MissingPeer {
@@ -18,6 +24,15 @@ export interface MissingPeer {
   readonly code?: string | undefined
   /** No deploy explains it: the peer runs and cannot be connected, or it was lost without a leave notice. */
   readonly unexpected?: boolean | undefined
+}
+
+/** How many of a node's connections to peers have ended for one reason, since its client or agent started. */
+export interface DisconnectCount {
+  /** OTP's `nodedown_reason`. It is `other` for a term that is not a short atom, and `unknown` if there is none. */
+  readonly reason: string
+  readonly count: number
+  /** The last of these peers. No source need list it, so its name is not validated. */
+  readonly node: string
 }
 
 /** A node's report on its connections. */
@@ -34,6 +49,8 @@ export interface HealthReport {
   readonly firstPeer?: NodeName | undefined
   /** The node expects only some of the members, because its mesh is partial. */
   readonly partial?: boolean | undefined
+  /** Up to 10 reasons, the latest first. Empty if there was no disconnect, and absent if the node does not say. */
+  readonly disconnects?: readonly DisconnectCount[] | undefined
 }
 
 /** A report as the function keeps it, in plain JSON. Times are in ms since the Unix epoch. */
@@ -63,22 +80,36 @@ export const reportSchema = z.object({
   missing: z.optional(z.array(missingPeerSchema)),
   firstPeer: z.optional(nodeNameSchema),
   partial: z.optional(z.boolean()),
+  disconnects: z.optional(z.array(z.object({ reason: z.string(), count, node: z.string() }))),
 })
 
 /** Validates an untrusted report, and truncates what is too long. Returns undefined if it is malformed. */
 export function parseReport(given: unknown): HealthReport | undefined {
-  const { missing: all = [] } = (given ?? {}) as { missing?: unknown }
+  const { missing: all = [], disconnects } = (given ?? {}) as { missing?: unknown; disconnects?: unknown }
   if (!Array.isArray(all)) return undefined
-  const { data } = reportSchema.safeParse({ ...(given as object), missing: all.slice(0, MAX_MISSING) })
+  const { data } = reportSchema.safeParse({
+    ...(given as object),
+    missing: all.slice(0, MAX_MISSING),
+    ...(Array.isArray(disconnects) && { disconnects: disconnects.slice(0, MAX_DISCONNECT_REASONS) }),
+  })
   if (data === undefined) return undefined
   const { connected, expected = connected, missing = [] } = data
   if (connected + missing.length > expected) return undefined
   const peers = missing.map((peer) => ({ ...peer, code: peer.code && plain(peer.code) }))
+  data.disconnects &&= data.disconnects.map(plainDisconnect)
   return { ...data, version: plain(data.version), missing: peers }
 }
 
-function plain(text: string): string {
-  return text.slice(0, MAX_TEXT_LENGTH).replace(/[^ -~]/g, '?')
+function plainDisconnect(given: DisconnectCount): DisconnectCount {
+  return {
+    ...given,
+    reason: SHORT_ATOM.test(given.reason) ? given.reason : 'other',
+    node: plain(given.node, MAX_NAME_LENGTH),
+  }
+}
+
+function plain(text: string, maxLength = MAX_TEXT_LENGTH): string {
+  return text.slice(0, maxLength).replace(/[^ -~]/g, '?')
 }
 
 /** Returns what to keep after a report. `before` is the node's previous one, unless that is too old to count. */
@@ -100,6 +131,7 @@ export function isAtRest(first: HealthReport | undefined, second: HealthReport):
   return (
     first !== undefined &&
     [first, second].every(({ connected, expected = connected }) => expected === connected) &&
+    JSON.stringify(first.disconnects ?? []) === JSON.stringify(second.disconnects ?? []) &&
     (['version', 'connected', 'firstPeer', 'partial'] as const).every((field) => first[field] === second[field])
   )
 }

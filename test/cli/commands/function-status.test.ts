@@ -29,10 +29,11 @@ async function serve(t: TestContext) {
   const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false })
   const { url } = await serveLoopback(t, (request, response) => void listener(request, response))
   setVariable(t, 'ROLLCALL_TOKEN', `${TOKEN}\r\n`)
-  async function report(wiring: Wiring, version = '1.2.3'): Promise<void> {
+  async function report(wiring: Wiring, version = '1.2.3', disconnects = {}): Promise<void> {
     clock.pass(5_000)
     for (const self of NODES) {
-      const body = JSON.stringify({ self, connected: [], report: { ...reportOf(self, NODES, wiring), version } })
+      const own = { ...reportOf(self, NODES, wiring), version, disconnects: disconnects[self] }
+      const body = JSON.stringify({ self, connected: [], report: own })
       await app.request('/v1/topologies/web/plan', {
         method: 'POST',
         body,
@@ -59,6 +60,17 @@ describe('status --url', () => {
       JSON.parse(json).topologies.map((each) => each.status),
       ['connected', 'unknown'],
     )
+  })
+
+  it('prints the disconnects that no deploy explains first, and still exits with 0', async (t) => {
+    const { url, report } = await serve(t)
+    const closed = NODES.map((node, index) => [node, [{ reason: 'connection_closed', count: index + 1, node: 'b@h' }]])
+    const silent = [{ reason: 'net_tick_timeout', count: 1, node: 'c@h' }]
+    await report(WHOLE, '1', { ...Object.fromEntries(closed), 'app@n25': silent })
+    const [code, text] = await ask(t, `${url}/v1/topologies/web`)
+    assert.equal(code, 0)
+    assert.match(text, /\ndisconnects.*\n +app@n25 +1 net_tick_timeout, last from c@h\n +app@n30 +30 connection_closed/)
+    assert.match(text, /and 20 more/)
   })
 
   it('prints the node that is out first, and no control character of a report', async (t) => {

@@ -293,3 +293,13 @@ describe('a report', () => {
     }
   })
 })
+
+it('a report has at most 10 reasons for disconnects, each a short atom with a printable name', () => {
+  const parse = (disconnects: unknown) => parseReport({ version: '1', connected: 0, disconnects })?.disconnects
+  const entry = (reason: string, node = 'b@h') => ({ reason, count: 1, node })
+  assert.equal(parse(Array(11).fill(entry('killed'))).length, 10)
+  assert.deepEqual(parse([entry('x'.repeat(40))]), [entry('x'.repeat(40))])
+  for (const reason of ['', 'a"b', 'a\n', '__proto__', 'x'.repeat(41)]) {
+    assert.deepEqual(parse([entry(reason, '\n'.repeat(256))]), [entry('other', '?'.repeat(255))])
+  }
+})

@@ -22,7 +22,16 @@ const plan = { method: 'POST', path: '/v1/topologies/web/plan', headers: agents 
 const member = '/v1/topologies/shop/members/app@10.0.0.1'
 const lease = { id: 'x', ttlMs: 30_000, status: 'up', address: { host: 'h', port: 1 }, meta: { zone: 'a' } }
 const missing = [{ node: 'app@10.0.0.2', code: 'cookie_rejected', unexpected: true }]
-const report = { version: '1', connected: 0, expected: 1, missing, firstPeer: 'app@10.0.0.3', partial: false }
+const disconnects = [{ reason: 'net_tick_timeout', count: 1, node: 'app@10.0.0.2' }]
+const report = {
+  version: '1',
+  connected: 0,
+  expected: 1,
+  missing,
+  firstPeer: 'app@10.0.0.3',
+  partial: false,
+  disconnects,
+}
 
 /** A request as a JSON value. Its body is text unless it is given as a value. */
 interface Asked {
