@@ -38,6 +38,8 @@
     left := boolean(),
     %% The last outcome of each source of the function: complete, partial or failed.
     sources := #{binary() => binary()},
+    %% The connections to peers that have ended, by OTP's `nodedown_reason', each with its last peer. Latest first.
+    disconnects := [#{reason := atom(), count := pos_integer(), node := node()}],
     %% The current errors: `plan', `register', `wait' (long polling), or a peer that is not connected.
     troubles := #{plan | register | wait | node() => unicode:chardata()}
 }.

@@ -10,7 +10,7 @@
 -module(rollcall_absence).
 
 -export([new/1, connected/2, announced/3, dial_failed/4, retain/2, unchecked/2, checked/4]).
--export([retired/1, is_retired/2, is_gone/2, is_refusing/2, explain/2]).
+-export([retired/1, is_retired/2, is_stopped/2, is_gone/2, is_refusing/2, explain/2]).
 -export_type([absences/0]).
 
 %% How long a listed node may be away without a warning. As in the agent, it outlasts a default lease or DNS TTL.
@@ -109,6 +109,11 @@ retired(Absences) ->
 is_retired(Name, Absences) ->
     #absence{reach = Reach, listing = Listing} = find(Name, Absences),
     Reach =:= stopped andalso Listing =/= listed.
+
+%% Whether the node has announced its shutdown, or its host has said that it does not run.
+-spec is_stopped(binary(), absences()) -> boolean().
+is_stopped(Name, Absences) ->
+    (find(Name, Absences))#absence.reach =:= stopped.
 
 %% Whether a new node need not wait for this one. A delisted node counts even if it is silent: a node that started a
 %% moment later would not know of it.

@@ -5,7 +5,7 @@
 %% two reports show it.
 -module(rollcall_health).
 
--export([new/0, report/2, sent/2, watch/1, check/2]).
+-export([new/0, report/3, sent/2, watch/1, check/2]).
 -export_type([health/0, report/0]).
 
 -define(VERSION, "0.4.0").
@@ -17,6 +17,7 @@
     connected := non_neg_integer(),
     expected := non_neg_integer(),
     missing := [{binary(), {Cause :: atom(), IsUnexpected :: boolean()}}],
+    disconnects => rollcall_disconnects:disconnects(),
     first_peer := binary() | none
 }.
 -record(health, {
@@ -31,8 +32,8 @@
 new() ->
     #health{sent_at = now_ms()}.
 
--spec report(Expected :: [binary()], rollcall_absence:absences()) -> report().
-report(Expected, Absences) ->
+-spec report(Expected :: [binary()], rollcall_absence:absences(), rollcall_disconnects:disconnects()) -> report().
+report(Expected, Absences, Disconnects) ->
     Absent = Expected -- [atom_to_binary(Node) || Node <- nodes(connected)],
     Connected = Expected -- Absent,
     Explained = [{Name, rollcall_absence:explain(Name, Absences)} || Name <- lists:sort(Absent)],
@@ -42,6 +43,7 @@ report(Expected, Absences) ->
         connected => length(Connected),
         expected => length(Expected),
         missing => lists:sublist(Unexpected ++ Others, ?MAX_MISSING),
+        disconnects => Disconnects,
         first_peer => if Connected =:= [] -> none; true -> lists:min(Connected) end
     }.
 

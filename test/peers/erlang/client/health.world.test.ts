@@ -187,7 +187,8 @@ describe('old and new side by side', labSuite(OTP), () => {
       {ok, Options} = rollcall_options:check(#{url => "${lab.url}", topology => web}),
       {ok, Http} = rollcall_http:open(Options),
       Names = [iolist_to_binary([lists:duplicate(200, $a), integer_to_list(N), "@h"]) || N <- lists:seq(1, 20)],
-      Report = rollcall_health:report(Names, rollcall_absence:new([])),
+      Disconnects = rollcall_disconnects:add(b@h, disconnect, []),
+      Report = rollcall_health:report(Names, rollcall_absence:new([]), Disconnects),
       Meta = fun(Size) -> #{meta => maps:from_keys([a, b, c, d], binary:copy(<<"x">>, Size))} end,
       [element(1, rollcall_http:call(Http, {register, "1", Meta(Size), Report})) || Size <- [1, 750, 1005]]`)
     assert.equal(results, '[ok,ok,ok]')
