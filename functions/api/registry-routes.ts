@@ -6,6 +6,7 @@ import { memberSchema } from '../../core/model/member-schema.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { type Authorized, type RequestContext, type CurrentMembers, nodeParam, preferredReturn } from './context.ts'
 import { authorize } from '../http/auth.ts'
+import type { DisconnectCounters } from '../health/disconnect-counter.ts'
 import { readReport } from '../health/reports.ts'
 import { MAX_BODY_BYTES, readJsonBody } from '../http/json-body.ts'
 import { DEADLINE_MS, waitAtMost } from '../cache/deadline.ts'
@@ -23,6 +24,7 @@ export interface RegistryParts {
   enqueue: (caller: AuthEntry) => Promise<void>
   /** Returns the current members. It queries the sources first if that is due, within the rest of the deadline. */
   current: (c: RequestContext, cache: TopologyCache, spentMs: number) => Promise<CurrentMembers>
+  counters: DisconnectCounters | undefined
 }
 
 /** The change that a request asks for. */
@@ -56,7 +58,7 @@ const BODY = {
 const UNCACHED = { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' }
 
 /** Creates the routes that nodes use to register, to renew their lease and to leave. */
-export function createRegistryRoutes({ registries, context: { now, log }, current, enqueue }: RegistryParts) {
+export function createRegistryRoutes({ registries, context: { now, log }, current, enqueue, counters }: RegistryParts) {
   /** Returns the lease's TTL. A write that outlasts the deadline continues, and still reaches the cache or the log. */
   async function awaitWrite(cache: TopologyCache, source: string, write: Promise<RegisteredNode>): Promise<number> {
     const cached = write.then(({ ttlMs, update }) => {
@@ -109,7 +111,11 @@ export function createRegistryRoutes({ registries, context: { now, log }, curren
         const waitInQueue = () => enqueue(caller)
         const given = await readJsonBody(c.req.raw, { shortcuts: c.env?.shortcuts, waitInQueue, ...BODY })
         const report = readReport(given.report, { topology: cache.topology, node }, log)
-        return (registry) => registry.claim({ ...given, node, report, by: caller.name }, caller.maxNodes)
+        return async (registry) => {
+          const registered = await registry.claim({ ...given, node, report, by: caller.name }, caller.maxNodes)
+          counters?.registered(cache, node, report)
+          return registered
+        }
       }),
 
     leave: (c: RequestContext, authorized: Authorized) =>

@@ -19,6 +19,8 @@ export interface TopologyStats {
   readonly leases: number
   readonly waiting: number
   readonly health?: Health['status']
+  /** The disconnects that the members have reported to this instance, by reason. */
+  readonly disconnects?: Readonly<Record<string, number>>
   /** `outcome` is undefined until the first query ends, and `ageMs` until the first one succeeds. */
   readonly sources: readonly {
     source: string

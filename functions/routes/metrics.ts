@@ -37,6 +37,9 @@ export function functionMetrics({ requests, topologies }: FunctionStats): Metric
     HEALTH_STATUSES.map((status): Sample => [{ topology, status }, status === health ? 1 : 0]),
   )
   const ages = sources.map(({ topology, source, ageMs = 0 }): Sample => [{ topology, source }, ageMs / 1_000])
+  const disconnects = topologies.flatMap(({ topology, disconnects: byReason = {} }) =>
+    Object.entries(byReason).map(([reason, count]): Sample => [{ topology, reason }, count]),
+  )
   return [
     metric('build_info', 'The version of the function.', [[{ version: VERSION }, 1]]),
     metric('requests_total', 'Requests served, by route and status.', served),
@@ -46,5 +49,6 @@ export function functionMetrics({ requests, topologies }: FunctionStats): Metric
     metric('health', '1 for the status of the cluster: connected, degraded or unknown.', healths),
     metric('leases', 'The number of registered nodes.', counts('leases')),
     metric('waiting_callers', 'The number of open long polls.', counts('waiting')),
+    metric('disconnects_total', 'The disconnects that the members have reported, by reason.', disconnects),
   ]
 }

@@ -1,11 +1,12 @@
 // What a server keeps across reloads. Each config gets a new app, which takes over the registries, the nodes' reports,
-// the request counts, and every source whose options are unchanged. Requests in flight end in the app that admitted
+// the counters, and every source whose options are unchanged. Requests in flight end in the app that admitted
 // them, so two apps can share these parts for a moment.
 import { isDeepStrictEqual } from 'node:util'
 import type { FunctionConfig, TopologyConfig } from '../../core/config/function-config.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { StatefulParts } from '../api/app.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
+import { createDisconnectCounters } from '../health/disconnect-counter.ts'
 import { createHealthMonitor, type HealthMonitor } from '../health/monitor.ts'
 import { createRegistry, type Registry } from '../registry/registry.ts'
 import { type KeptSource, keepSource } from './kept-source.ts'
@@ -57,6 +58,7 @@ export function createKeptState(log: Log): KeptState {
   const parts: StatefulParts = {
     health,
     requests: {},
+    counters: createDisconnectCounters(),
 
     createRegistry(given) {
       const own = keptOf(given.topology)

@@ -268,7 +268,19 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       test: 'test/core/health/health.test.ts',
     },
     {
-      text: '64 characters per version or error code in it',
+      text: '10 reasons for disconnects per report',
+      name: 'MAX_DISCONNECT_REASONS',
+      file: 'core/health/report.ts',
+      test: 'test/core/health/health.test.ts',
+    },
+    {
+      text: '20 reasons for disconnects per topology',
+      name: 'MAX_COUNTED_REASONS',
+      file: 'functions/health/disconnect-counter.ts',
+      test: 'test/functions/health/disconnect-counter.test.ts',
+    },
+    {
+      text: '64 characters per version or error code in a report',
       name: 'MAX_TEXT_LENGTH',
       file: 'core/health/report.ts',
       test: 'test/core/health/health.test.ts',

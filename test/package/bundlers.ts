@@ -92,10 +92,10 @@ export function checkBundles({ directory }: Pick<Installed, 'directory'>, bin: s
     return { files: files.join('\n'), bytes: gzipSync(outputFiles[0].contents).length }
   }
 
-  it('adds no source, store or page to a bundle with createMinimalApp, which has at most 59 kB', async () => {
+  it('adds no source, store or page to a bundle with createMinimalApp, which has at most 59.4 kB', async () => {
     const { files, bytes } = await bundleOf('createMinimalApp')
     assert.doesNotMatch(files, /dist\/(sources\/(dns|aws|http)|functions\/stores|runtime\/page)/)
-    assert.ok(bytes <= 59_000, `${bytes} bytes`)
+    assert.ok(bytes <= 59_400, `${bytes} bytes`)
   })
 
   it('adds no import of an optional package to a bundle with createApp', async () => {

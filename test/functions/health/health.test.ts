@@ -4,6 +4,7 @@ import { describe, it } from 'node:test'
 import { createClient } from '../../../clients/typescript/client.ts'
 import { healthDocumentSchema } from '../../../core/api/documents.ts'
 import { up } from '../../../core/model/member.ts'
+import { createDisconnectCounters } from '../../../functions/health/disconnect-counter.ts'
 import { createPlanReports } from '../../../functions/health/reports.ts'
 import { createLeaseReports } from '../../../functions/registry/lease-reports.ts'
 import { metrics } from '../../../functions/routes/metrics.ts'
@@ -97,6 +98,22 @@ for (const [carrier, options] of Object.entries({ renewals: {}, 'plan requests':
       const missing = nodesOf(20_000).map((node) => ({ node }))
       assert.equal((await send(A, { version: '1', connected: 0, expected: 20_000, missing })).status, 200)
       assert.equal((await health()).members[0].report.missing.length, 10)
+    })
+
+    it('have the latest reasons for disconnects, and each disconnect is counted once', async () => {
+      const { send, health, text } = start({ ...options, kept: { counters: createDisconnectCounters() } })
+      const report = (disconnects: object[]) => send(A, { ...reportOf(A, NODES), disconnects })
+      const reasons = ['net_tick_timeout', 'disconnect', 'killed', 'connection_closed']
+      const disconnects = reasons.map((reason) => ({ reason, count: 2, node: B }))
+      await report([])
+      assert.equal((await health()).members[0].report.disconnects, undefined)
+      await report(disconnects)
+      await report(disconnects)
+      assert.deepEqual((await health()).members[0].report.disconnects, disconnects.slice(0, 3))
+      assert.equal(
+        (await text('/metrics')).match(/^rollcall_function_disconnects_total{topology="web",.* 2$/gm).length,
+        4,
+      )
     })
 
     it('stay text in the page, and are not in the metrics', async () => {
@@ -267,6 +284,15 @@ describe('a renewal with a report', () => {
       ...lease,
       report: undefined,
     })
+  })
+
+  it('is read from the store with or without disconnects', () => {
+    const lease = { member: { node: A, status: 'up', id: '1' }, ttlMs: 1, expiresAt: 2, extendedMs: 0 }
+    const reader = createRowReader({ topology: 'web', context: { log: createMemoryLog() } })
+    const older = { version: '1', connected: 0, expected: 0, missing: [], at: 1, since: 1 }
+    for (const report of [older, { ...older, disconnects: [{ reason: 'disconnect', count: 1, node: B }] }]) {
+      assert.deepEqual(reader.lease(A, JSON.stringify({ ...lease, report })).report, report)
+    }
   })
 
   it('is not replaced by a read of the store that began before it', () => {

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
+import { tmpdir } from 'node:os'
 import { describe, it, type TestContext } from 'node:test'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
+import { runCli } from '../../../support/cli-process.ts'
 import { serveLoopback } from '../../../support/loopback.ts'
 import { defaultRelease } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
@@ -10,6 +12,12 @@ import { until } from '../../../support/until.ts'
 import { type Peer, startEpmd, startErl } from '../erlang.ts'
 import { clientFlags, PATIENT, statusOf, untilStatus } from './client-lab.ts'
 import { meshOf, startClient } from './erlang-client.ts'
+
+const RECORD_NODEDOWNS = `on_event => fun
+  ([rollcall, nodedown], _, #{node := Node, reason := Reason}) ->
+    persistent_term:put(nodedowns, persistent_term:get(nodedowns, []) ++ [{Node, Reason}]);
+  (_, _, _) -> ok
+end`
 
 const nameOf = (basename: string) => `${basename}@127.0.0.1`
 
@@ -34,15 +42,20 @@ async function openCluster(t: TestContext, listed: readonly string[], policy = {
   const epmd = await startEpmd()
   t.after(() => epmd.stop())
 
-  async function start(basename: string, cookie = 'right'): Promise<Peer> {
+  async function boot(basename: string, cookie = 'right'): Promise<Peer> {
     const flags = await clientFlags(defaultRelease)
     const peer = await startErl({ name: nameOf(basename), cookie, epmdPort: epmd.port, flags })
     t.after(() => peer.kill())
-    await startClient(peer, `url => "${url}", topology => web, ${PATIENT}`)
     return peer
   }
 
-  return { source, start, stopFunction: close }
+  async function start(basename: string, cookie?: string): Promise<Peer> {
+    const peer = await boot(basename, cookie)
+    await startClient(peer, `url => "${url}", topology => web, ${PATIENT}, ${RECORD_NODEDOWNS}`)
+    return peer
+  }
+
+  return { url, source, boot, start, stopFunction: close }
 }
 
 describe('the reports of the client', { skip: missingPrograms('erl'), concurrency: 3, timeout: 600_000 }, () => {
@@ -84,6 +97,49 @@ describe('the reports of the client', { skip: missingPrograms('erl'), concurrenc
     source.listed = ['a', 'b']
     await untilStatus(last, 'formed', 'false')
     assert.match(await statusOf(last, 'troubles'), /b@/)
+  })
+
+  it("give the reason for each peer's disconnect, also in the function, and none for a shell", async (t) => {
+    const { url, boot, start } = await openCluster(t, ['a', 'b', 'c'])
+    const [last, stopped, shell] = await Promise.all([start('a'), start('b'), boot('shell')])
+    await meshOf([last, stopped])
+    await until('the first report', async () => {
+      const { members } = await (await fetch(`${url}/v1/topologies/web/health`)).json()
+      return members[0].report !== undefined
+    })
+    stopped.signal('SIGTERM')
+    await untilStatus(last, 'disconnects', /connection_closed/)
+    await last.evaluate(`true = net_kernel:hidden_connect_node('${shell.node}'),
+      erlang:disconnect_node('${shell.node}')`)
+    assert.equal(await warningsOf(last), '')
+    assert.doesNotMatch(last.output(), /disconnected from/)
+
+    const frozen = await start('c')
+    await frozen.freeze()
+    // These ticks let `net_ticktime` pass at once.
+    await last.evaluate('[net_kernel ! tick || _ <- lists:seq(1, 20)]')
+    await untilStatus(last, 'disconnects', /net_tick_timeout/)
+    assert.match(await warningsOf(last), /disconnected from c@\S+ \(net_tick_timeout\)/)
+    assert.equal(
+      await last.evaluate('persistent_term:get(nodedowns)'),
+      `[{'${stopped.node}',connection_closed},{'${frozen.node}',net_tick_timeout}]`,
+    )
+    const counted = 'rollcall_function_disconnects_total{topology="web",reason="net_tick_timeout"} 1'
+    await until('the counter', async () => (await (await fetch(`${url}/metrics`)).text()).includes(counted))
+    const { stdout } = await runCli(['status', '--url', url], { cwd: tmpdir() })
+    assert.match(stdout, /a@\S+ +1 net_tick_timeout, last from c@.*\n +a@\S+ +1 connection_closed, last from b@/)
+  })
+
+  it('have at most 10 reasons for disconnects, each a short atom', async (t) => {
+    const { boot } = await openCluster(t, [])
+    const { evaluate } = await boot('a')
+    const reasons = await evaluate(`Terms = [killed, {error, closed}, 'a b', '${'x'.repeat(41)}'],
+      [rollcall_disconnects:reason(Info) || Info <- [[] | [[{nodedown_reason, Term}] || Term <- Terms]]]`)
+    assert.equal(reasons, '[unknown,killed,other,other,other]')
+    const counts = await evaluate(`Add = fun(Reason, Before) -> rollcall_disconnects:add(b@h, Reason, Before) end,
+      All = lists:foldl(Add, [], [a, b, c, d, e, f, g, h, i, j, k, l, a]),
+      {length(All), [{Reason, Count} || #{reason := Reason, count := Count} <- All, Count > 1]}`)
+    assert.equal(counts, '{10,[{a,2},{other,3}]}')
   })
 
   it('name a failing source, and do not improve when the function is down', async (t) => {

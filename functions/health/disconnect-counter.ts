@@ -1,0 +1,94 @@
+// Counts the disconnects of a topology. A report has its node's totals, so a lost or repeated report changes nothing,
+// and the counter adds what has grown since the last one. A node's first report adds nothing: after a restart of the
+// function, the whole history of the cluster would look like a burst of disconnects.
+import { type DisconnectCount, type HealthReport, parseReport } from '../../core/health/report.ts'
+import { memberNamed } from '../../core/model/member.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { TopologyCache } from '../cache/topology-cache.ts'
+
+/** The counters of all topologies. Only a host with /metrics has them, so they stay out of the Worker's bundle. */
+export interface DisconnectCounters {
+  /** Takes the report of a registration that has succeeded. */
+  registered(cache: TopologyCache, node: NodeName, report: HealthReport | undefined): void
+  /** Takes the `report` of a plan request, if it is valid and its node is listed. */
+  planned(cache: TopologyCache, node: NodeName, report: unknown): void
+  read(cache: TopologyCache): Record<string, number>
+}
+
+/** The disconnects that the members of one topology have reported to this instance. */
+export interface DisconnectCounter {
+  /** Takes a node's totals, if it has sent any. */
+  update(node: NodeName, reported: readonly DisconnectCount[] | undefined): void
+  /** The counts by reason. They never decrease. */
+  read(): Record<string, number>
+}
+
+// Each reason is a time series, and the nodes choose them. OTP documents eight.
+const MAX_COUNTED_REASONS = 20
+// Prometheus misses the first increase of a series that does not begin at 0.
+const USUAL_REASONS = ['connection_closed', 'net_tick_timeout', 'disconnect', 'other']
+
+/** Creates the counters of one server. */
+export function createDisconnectCounters(): DisconnectCounters {
+  const counters = new Map<string, DisconnectCounter>()
+  // A topology keeps its counts if its cache is replaced.
+  const caches = new Map<string, TopologyCache>()
+
+  function counterOf(cache: TopologyCache): DisconnectCounter {
+    const { topology } = cache
+    const counter = counters.get(topology) ?? createDisconnectCounter((node) => isListed(caches.get(topology), node))
+    counters.set(topology, counter)
+    caches.set(topology, cache)
+    return counter
+  }
+
+  return {
+    read: (cache) => counterOf(cache).read(),
+    registered: (cache, node, report) => counterOf(cache).update(node, report?.disconnects),
+
+    planned(cache, node, report) {
+      const reported = report ? parseReport(report)?.disconnects : undefined
+      if (reported !== undefined && isListed(cache, node)) counterOf(cache).update(node, reported)
+    },
+  }
+}
+
+function isListed(cache: TopologyCache | undefined, node: NodeName): boolean {
+  return memberNamed(cache?.snapshot()?.members ?? [], node) !== undefined
+}
+
+/** Creates a counter that forgets the totals of former members. */
+export function createDisconnectCounter(isMember: (node: NodeName) => boolean): DisconnectCounter {
+  const counts = new Map(USUAL_REASONS.map((reason) => [reason, 0]))
+  const lastReported = new Map<NodeName, readonly DisconnectCount[]>()
+  let prunedSize = 0
+
+  function addGrowth(before: readonly DisconnectCount[], after: readonly DisconnectCount[]): void {
+    const hasRestarted = before.some(({ reason }) => countOf(after, reason) < countOf(before, reason))
+    for (const reason of new Set(after.map((each) => each.reason))) {
+      const growth = countOf(after, reason) - (hasRestarted ? 0 : countOf(before, reason))
+      const label = counts.has(reason) || counts.size < MAX_COUNTED_REASONS ? reason : 'other'
+      counts.set(label, (counts.get(label) ?? 0) + growth)
+    }
+  }
+
+  return {
+    read: () => Object.fromEntries(counts),
+
+    update(node, reported) {
+      const before = lastReported.get(node)
+      if (before && reported) addGrowth(before, reported)
+      // A node that has just started registers without a report, so its first one counts in full.
+      lastReported.set(node, reported ?? before ?? [])
+      if (lastReported.size <= 2 * prunedSize) return
+      for (const name of lastReported.keys()) {
+        if (name !== node && !isMember(name)) lastReported.delete(name)
+      }
+      prunedSize = lastReported.size
+    },
+  }
+}
+
+function countOf(disconnects: readonly DisconnectCount[], reason: string): number {
+  return disconnects.reduce((sum, each) => (each.reason === reason ? sum + each.count : sum), 0)
+}
