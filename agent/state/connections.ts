@@ -5,7 +5,7 @@ import { traitsOf } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { describeDrop, recordDrop } from './drops.ts'
 import type { ConnectionReport, Drop, ListPurpose, Thrown } from './inputs.ts'
-import { isMember } from './members.ts'
+import { isMember, membersOf } from './members.ts'
 import { markAllLate } from './observations.ts'
 import { describeSilence } from './peers.ts'
 import { isAbsent, reachOf } from './reach.ts'
@@ -78,8 +78,11 @@ function emitNodedown(state: AgentState, { node, drop }: { node: NodeName; drop:
   const { report, reportedUp, drops } = state.connections
   const hasLeft = report?.leaveNotices[node] !== undefined || report?.ended.has(node) === true
   const isExpected = hasLeft || state.leave.request !== undefined
+  const topologies = Object.keys(turn.config.topologies).filter((name) =>
+    membersOf(state.planState, name).includes(node),
+  )
   reportedUp.delete(node)
-  recordDrop(drops, node, { drop: drop ?? { reason: 'unknown' }, isExpected, now: turn.now })
+  recordDrop(drops, node, { drop: drop ?? { reason: 'unknown' }, topologies, isExpected, now: turn.now })
   const { nodedown } = turn.role.words
   if (drop === undefined) emit(turn, { type: 'nodedown', node, message: nodedown })
   else emit(turn, { type: 'nodedown', node, reason: drop.reason, message: `${nodedown}: ${describeDrop(drop)}` })

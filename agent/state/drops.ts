@@ -1,4 +1,5 @@
 // The history of lost connections: the last reason for each member, how often it drops, and the counts for the metric.
+import { type DisconnectCount, MAX_DISCONNECT_REASONS } from '../../core/health/report.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Drop } from './inputs.ts'
 
@@ -18,6 +19,8 @@ export interface DropHistory {
   readonly byNode: Map<NodeName, { readonly last: Drop & { at: number }; readonly unexpectedAt: readonly number[] }>
   /** All drops since the start, by reason. */
   readonly counts: Map<string, number>
+  /** The same for each topology, as a discovery function takes them. */
+  readonly byTopology: Map<string, readonly DisconnectCount[]>
 }
 
 // These series exist from the start: `increase()` would miss the first drop of a new one.
@@ -27,19 +30,33 @@ const MAX_REASONS = 32
 
 /** Creates an empty history. */
 export function createDropHistory(): DropHistory {
-  return { byNode: new Map(), counts: new Map(COMMON_REASONS.map((reason) => [reason, 0])) }
+  return { byNode: new Map(), byTopology: new Map(), counts: new Map(COMMON_REASONS.map((reason) => [reason, 0])) }
 }
 
 /** Records that a node has lost its connection. */
 export function recordDrop(
-  { byNode, counts }: DropHistory,
+  { byNode, byTopology, counts }: DropHistory,
   node: NodeName,
-  { drop, isExpected, now }: { drop: Drop; isExpected: boolean; now: number },
+  {
+    drop,
+    topologies,
+    isExpected,
+    now,
+  }: { drop: Drop; topologies: readonly string[]; isExpected: boolean; now: number },
 ): void {
   const label = counts.has(drop.reason) || counts.size < MAX_REASONS ? drop.reason : 'other'
   counts.set(label, (counts.get(label) ?? 0) + 1)
+  for (const topology of topologies) byTopology.set(topology, withDrop(byTopology.get(topology) ?? [], node, label))
   const earlier = recentOf(byNode.get(node)?.unexpectedAt ?? [], now)
   byNode.set(node, { last: { ...drop, at: now }, unexpectedAt: isExpected ? earlier : [...earlier, now] })
+}
+
+/** The latest reason comes first, and the last place in a report is kept for `other`. */
+function withDrop(totals: readonly DisconnectCount[], node: NodeName, given: string): DisconnectCount[] {
+  const fits = totals.length < MAX_DISCONNECT_REASONS - 1 || totals.some((each) => each.reason === given)
+  const reason = fits ? given : 'other'
+  const { count = 0 } = totals.find((each) => each.reason === reason) ?? {}
+  return [{ reason, count: count + 1, node }, ...totals.filter((each) => each.reason !== reason)]
 }
 
 /** Returns a peer's report with its last disconnect, if it has had one. */

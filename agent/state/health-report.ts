@@ -28,10 +28,12 @@ export function healthReportOf(topology: string, { snapshot, state, config }: Re
   // A node that stays out because of an unreachable pair expects no peer, but it is not fine.
   const peers = known.filter(({ node, isListed }) => (isOut ? isListed : expected.get(topology)?.has(node)))
   const connected = peers.filter((peer) => peer.state === 'connected').map(({ node }) => node)
+  const disconnects = state.connections.drops.byTopology.get(topology)
+  const history = disconnects && { disconnects }
   if (plan === undefined || state.observations.pending.some((source) => source.topology === topology)) {
     // The first registration precedes the first lookup. At rest, this count saves a cron job a second one.
     if (isPartial || connected.length < peers.length) return undefined
-    return countsOf(known.length > 0 ? connected : [...snapshot.links])
+    return { ...countsOf(known.length > 0 ? connected : [...snapshot.links]), ...history }
   }
   const seen = new Map(sightings.get(topology)?.map((each) => [each.name, each]))
   const missing = peers
@@ -40,6 +42,7 @@ export function healthReportOf(topology: string, { snapshot, state, config }: Re
     .sort((a, b) => Number(!a.unexpected) - Number(!b.unexpected) || (a.node < b.node ? -1 : 1))
   return {
     ...countsOf(connected),
+    ...history,
     expected: peers.length,
     missing: missing.slice(0, MAX_MISSING),
     ...(isPartial && { partial: true }),

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { parseConfig } from '../../../../core/config/config.ts'
+import { serve } from '../../../../functions/node.ts'
 import { until } from '../../../support/until.ts'
 import { findings, sidecarOf, skip, startNodes, urlOf } from './cluster.ts'
 
@@ -75,4 +77,19 @@ test('a node is not joined while its global:sync hangs, and is once that ends', 
   await member.evaluate('sys:resume(global_name_server)')
   await until('the new node to join', async () => (await newcomer.evaluate(IS_JOINED)) === 'true')
   await until('the warning to end', async () => !(await controller.run('status')).stdout.includes('global:sync'))
+})
+
+test("a sidecar's reasons reach its discovery function, also after a reload", { skip }, async (t) => {
+  const { mesh, nodes, names } = await startNodes(t, 2)
+  const topologies = { web: { interval: '500ms', sources: [{ registry: { store: 'memory' } }] } }
+  const { url, close } = await serve({ config: parseConfig({ topologies, log: { level: 'silent' } }), port: 0 })
+  t.after(close)
+  const topology = { sources: [{ function: { url, register: true } }] }
+  const [sidecar] = await Promise.all(nodes.map((node) => mesh.control({ ...sidecarOf(node), topology })))
+  await sidecar.emits('nodeup')
+  assert.equal((await sidecar.run('reload')).code, 0)
+  await nodes[1].kill()
+  const line = `${names[0]}  1 connection_closed, last from ${names[1]}`
+  await until(line, async () => (await sidecar.run('status', '--url', url)).stdout.includes(line))
+  assert.deepEqual(sidecar.events('registration_failed'), [])
 })
