@@ -43,7 +43,7 @@ export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }
     // These only name the kinds. Each source gets loaders with a signal of its own.
     loaders: serverLoaders(AbortSignal.abort()),
     stores: { ...stores, sqlite: sqlite.open },
-    transports: { ...transports, fetchTrusting: shareConnections() },
+    transports,
   }
   let current = build(first)
 
@@ -85,16 +85,6 @@ export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }
       current.polls.abort()
       state.close()
     },
-  }
-}
-
-/** One connection pool for each CA file. Otherwise each source that a reload replaces would leave its sockets open. */
-function shareConnections(): typeof transports.fetchTrusting {
-  const pools = new Map<string, typeof fetch>()
-  return (caFile) => {
-    const pool = pools.get(caFile) ?? transports.fetchTrusting(caFile)
-    pools.set(caFile, pool)
-    return pool
   }
 }
 

@@ -7,6 +7,7 @@ const PROXIES = ['http_proxy', 'HTTP_PROXY', 'https_proxy', 'HTTPS_PROXY']
 const isNode = !('bun' in process.versions || 'deno' in process.versions)
 
 const proxied = trusting()
+const pools = new Map<string, typeof fetch>()
 
 async function fetchAny(...[input, init]: Parameters<typeof fetch>): Promise<Response> {
   // A plugin may need redirects, which only the global `fetch` follows.
@@ -18,7 +19,14 @@ async function fetchAny(...[input, init]: Parameters<typeof fetch>): Promise<Res
 export const transports: Required<Pick<SourceContext, 'fetch' | 'exchange' | 'resolvConf' | 'fetchTrusting'>> = {
   fetch: isNode ? withProxyLookup(fetchAny) : fetchAny,
   ...dnsTransports,
-  fetchTrusting: trusting,
+  fetchTrusting: sharedPool,
+}
+
+/** One connection pool for each CA file. Otherwise each source that a reload replaces would leave its sockets open. */
+function sharedPool(caFile: string): typeof fetch {
+  const pool = pools.get(caFile) ?? trusting(caFile)
+  pools.set(caFile, pool)
+  return pool
 }
 
 function trusting(caFile?: string): typeof fetch {
