@@ -51,14 +51,27 @@ const SILENCE = { waits: 2, eachMs: 5_000 }
 
 // Runs in the target, or in one of its peers. There it makes sure that the connection is to the right incarnation, and opens none.
 // global:sync/0 would also wait for a visible node without `global`, such as a JavaScript node. With `connect_all false`, neither function returns.
+// A sync also returns when a peer disconnects, so it is repeated if a connection has ended. Their ids need OTP 25.1.
 const SYNC_GLOBAL = `fun(Target, Creation, Members, Required) ->
     Call = fun(Module, Name, Arguments, Timeout) ->
       true = lists:member(Target, nodes([this, visible])),
       erpc:call(Target, Module, Name, Arguments, Timeout)
     end,
     Creation = Call(erlang, system_info, [creation], 1000),
-    Peers = [Node || Node <- Call(erlang, nodes, [], infinity), lists:member(Node, Members)],
-    Call(application, get_env, [kernel, connect_all, true], infinity) andalso Call(global, sync, [Peers], infinity),
+    Connections = fun() ->
+      try Call(erlang, nodes, [visible, #{connection_id => true}], infinity)
+      catch error:{exception, undef, _} -> [{Node, none} || Node <- Call(erlang, nodes, [], infinity)]
+      end
+    end,
+    HasGlobal = Call(application, get_env, [kernel, connect_all, true], infinity),
+    Sync = fun Sync(Before) ->
+      Wanted = [Connection || {Node, _} = Connection <- Before, lists:member(Node, Members)],
+      Names = [Node || {Node, _} <- Wanted],
+      HasGlobal andalso Call(global, sync, [Names], infinity),
+      After = Connections(),
+      case Wanted -- After of [] -> Names; _ -> Sync(After) end
+    end,
+    Peers = Sync(Connections()),
     Required =/= [] andalso Required -- Peers =:= [] andalso Call(persistent_term, put, [rollcall_joined, true], infinity),
     Peers
   end`

@@ -28,7 +28,7 @@ const OVERDUE_MS = 10_000
 // A driver has 5 s to close.
 const FINISH_MS = 4_000
 
-/** Creates the marks of one controller. `onChange` is called when a sync is overdue, and when such a sync ends. */
+/** Creates the marks of one controller. `onChange` is called when a sync needs a new report or a new attempt. */
 export function createJoinedMarks(context: ClusterContext, { log, onChange }: { log: Log; onChange: () => void }) {
   const { table, facts, clock, signal } = context
   const { records, views } = table
@@ -79,16 +79,20 @@ export function createJoinedMarks(context: ClusterContext, { log, onChange }: { 
     onChange()
   }
 
-  async function syncGlobal(record: NodeRecord, handle: NodeHandle): Promise<void> {
+  /** Resolves with false if a peer was lost during the sync. It may be back by now, without having synced. */
+  async function syncGlobal(record: NodeRecord, handle: NodeHandle): Promise<boolean> {
     const peers = connectedPeers(record.node, table.groupOf(record.node))
-    const members = peers.flatMap((peer) => records.get(peer) ?? []).filter(hasGlobal)
-    if (members.length === 0) return
+    const visible = peers.filter((peer) => handle.links.get(peer) === 'visible')
+    const members = visible.flatMap((peer) => records.get(peer) ?? []).filter(hasGlobal)
+    if (members.length === 0) return true
     const ended = new AbortController()
     table.update(record, { sync: { members, isOverdue: false, cancel: () => ended.abort() } })
     void clock.sleep(OVERDUE_MS, ended.signal).then(() => ended.signal.aborted || reportOverdue(record))
     const caller = { name: record.node, creation: handle.creation }
     try {
-      await handle.syncGlobal({ caller, members: members.map(({ node }) => node), required: [] }, ended.signal)
+      const names = members.map(({ node }) => node)
+      const synced = await handle.syncGlobal({ caller, members: names, required: [] }, ended.signal)
+      return names.every((node) => synced.has(node))
     } finally {
       if (record.sync?.isOverdue || ended.signal.aborted) onChange()
       ended.abort()
@@ -100,7 +104,9 @@ export function createJoinedMarks(context: ClusterContext, { log, onChange }: { 
     const { node } = record
     const handle = handleOf(record)
     if (!hasRunningPeer(node, table.groupOf(node))) await findPeers(node)
-    if (handle !== undefined) await syncGlobal(record, handle)
+    if (handle === undefined) return
+    // The next round tries again.
+    if (!(await syncGlobal(record, handle))) return onChange()
     if (handleOf(record) === handle && isDue(record)) await mark(record)
   }
 

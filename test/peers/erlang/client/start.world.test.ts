@@ -5,19 +5,9 @@ import { soon, until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { type Lab, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
 import { meshOf } from './erlang-client.ts'
+import { HOLD_LOCK, reconnectDuringSync, SYNCERS } from '../hanging-sync.ts'
 
 const ELECT = 'yes = global:register_name(leader, spawn(timer, sleep, [infinity]))'
-// A sync needs this lock. A suspended `global` would block it too, but OTP does not recover from a reconnect meanwhile.
-const HOLD_LOCK = `Caller = self(),
-  register(lock_holder, spawn(fun() ->
-    global:set_lock({global, self()}, [node()]),
-    Caller ! locked,
-    timer:sleep(infinity)
-  end)),
-  receive locked -> ok end`
-// The processes that wait in `global:sync()` each have one of these.
-const SYNCERS = `[Pid || Pid <- processes(),
-  process_info(Pid, current_function) =:= {current_function, {global, sync_loop, 2}}]`
 
 /** Starts the client, and returns what the next child of a supervisor would see. */
 async function seenAtStart(lab: Lab, peer: Peer, more = PATIENT) {
@@ -77,13 +67,7 @@ for (const otp of releases) {
       await assertWaitsForSync()
 
       // The disconnect ends the sync, and the client learns of that only when the member is connected again.
-      await added.evaluate(`[Syncer] = ${SYNCERS},
-        Ended = monitor(process, Syncer),
-        erlang:suspend_process(Syncer),
-        erlang:disconnect_node('${member.node}'),
-        (fun Dial() -> net_kernel:connect_node('${member.node}') orelse Dial() end)(),
-        erlang:resume_process(Syncer),
-        receive {'DOWN', Ended, _, _, _} -> ok end`)
+      await added.evaluate(reconnectDuringSync(member.node))
       await assertWaitsForSync()
 
       await member.evaluate('exit(whereis(lock_holder), kill)')

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
 import { until } from '../../../support/until.ts'
+import { HOLD_LOCK, reconnectDuringSync, SYNCERS } from '../hanging-sync.ts'
 import { findings, sidecarOf, skip, startNodes, urlOf } from './cluster.ts'
 
 const agent = { listen: '127.0.0.1:0' }
@@ -67,14 +68,21 @@ test('a node is not joined while its global:sync hangs, and is once that ends', 
   await mesh.list([member.node])
   const controller = await mesh.control()
   await until('the first node to join', async () => (await member.evaluate(IS_JOINED)) === 'true')
-  await member.evaluate('sys:suspend(global_name_server)')
+  await member.evaluate(HOLD_LOCK)
   await mesh.list(names)
 
   await controller.emits(undefined, ({ code, msg }) => code === 'not_joined' && msg.includes('global:sync'))
   assert.equal(await newcomer.evaluate(`{length(nodes()), ${IS_JOINED}}`), '{1,false}')
   assert.match((await findings(controller, 'not_joined')).join(), /global:sync has not ended: n2@/)
 
-  await member.evaluate('sys:resume(global_name_server)')
+  await newcomer.evaluate(reconnectDuringSync(member.node))
+  await until(
+    'the next sync',
+    async () => (await newcomer.evaluate(`${SYNCERS} =/= [] orelse ${IS_JOINED}`)) === 'true',
+  )
+  assert.equal(await newcomer.evaluate(IS_JOINED), 'false')
+
+  await member.evaluate('exit(whereis(lock_holder), kill)')
   await until('the new node to join', async () => (await newcomer.evaluate(IS_JOINED)) === 'true')
   await until('the warning to end', async () => !(await controller.run('status')).stdout.includes('global:sync'))
 })

@@ -1,0 +1,22 @@
+// A sync needs this lock. A suspended `global` would block it too, but OTP does not recover from a reconnect meanwhile.
+export const HOLD_LOCK = `Caller = self(),
+  register(lock_holder, spawn(fun() ->
+    global:set_lock({global, self()}, [node()]),
+    Caller ! locked,
+    timer:sleep(infinity)
+  end)),
+  receive locked -> ok end`
+// The processes that wait in `global:sync()` each have one of these.
+export const SYNCERS = `[Pid || Pid <- processes(),
+  process_info(Pid, current_function) =:= {current_function, {global, sync_loop, 2}}]`
+
+/** Ends the node's sync by a disconnect, and lets it return only when the peer is connected again. */
+export function reconnectDuringSync(peer: string): string {
+  return `[Syncer] = ${SYNCERS},
+    Ended = monitor(process, Syncer),
+    erlang:suspend_process(Syncer),
+    erlang:disconnect_node('${peer}'),
+    (fun Dial() -> net_kernel:connect_node('${peer}') orelse Dial() end)(),
+    erlang:resume_process(Syncer),
+    receive {'DOWN', Ended, _, _, _} -> ok end`
+}
