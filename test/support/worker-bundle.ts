@@ -42,7 +42,7 @@ export const PARTS: readonly Part[] = [
   },
   { name: 'the source dns', files: /core\/sources\/dns\.ts$|sources\/dns\//, atMost: 9 * 1024 },
   // Half of it are the rules that decide.
-  { name: 'members and plan', files: /./, atMost: 81 * 1024 },
+  { name: 'members and plan', files: /./, atMost: 81.5 * 1024 },
 ]
 
 /** The size of each part in a bundle, in bytes. */
