@@ -2,7 +2,7 @@
 // each end, and one fault usually ends many. A node gets the reason of its first lost connection: `global` closes the
 // later ones. If the connections are back before the next report, the node that has lost most of them has dropped.
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { Drop } from '../state/inputs.ts'
+import type { Drop } from '../state/drops.ts'
 
 /** The connections between members that have ended since the last report. */
 export interface LostPairs {

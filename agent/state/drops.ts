@@ -1,10 +1,17 @@
 // The history of lost connections: the last reason for each member, how often it drops, and the counts for the metric.
 import { type DisconnectCount, MAX_DISCONNECT_REASONS } from '../../core/health/report.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { Drop } from './inputs.ts'
 
 /** For how long a drop counts as recent. With OTP's default tick time, a fault that repeats shows several times in it. */
 export const RECENT_DROPS_MS = 600_000
+
+/** Why a node has lost its connection. */
+export interface Drop {
+  /** OTP's `nodedown_reason`, such as `net_tick_timeout`. */
+  readonly reason: string
+  /** At a controller: the node at the other end of that connection. */
+  readonly peer?: NodeName
+}
 
 /** The last time that a peer lost its connection. */
 export interface LastDisconnect extends Drop {

@@ -7,6 +7,7 @@ import type { HostPort } from '../../core/common/host-port.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { State } from '../../core/plan/state.ts'
 import type { DisconnectReason } from '../../core/plan/types.ts'
+import type { Drop } from './drops.ts'
 import type { AgentEvent } from './event-types.ts'
 import type { ScannedObservation } from './facts.ts'
 
@@ -149,14 +150,6 @@ export interface ConnectionReport extends UnexpectedNodes {
   readonly unsynced?: readonly NodeName[]
   /** The nodes that have lost their connection since the last report. They may have a new one already. */
   readonly drops?: ReadonlyMap<NodeName, Drop> | undefined
-}
-
-/** Why a node has lost its connection. */
-export interface Drop {
-  /** OTP's `nodedown_reason`, such as `net_tick_timeout`. */
-  readonly reason: string
-  /** At a controller: the node at the other end of that connection. */
-  readonly peer?: NodeName
 }
 
 /** The nodes of a plan. */

@@ -6,7 +6,7 @@ import { describeDuration } from '../../core/schema/duration.ts'
 import { describeDrop, type LastDisconnect, RECENT_DROPS_MS } from '../state/drops.ts'
 import type { UnexpectedNodes } from '../state/inputs.ts'
 import type { GroupReport } from '../state/agent-plan.ts'
-import type { PeerReport } from '../state/peers.ts'
+import { describeUnsynced, type PeerReport } from '../state/peers.ts'
 
 /** Why a plan connects, disconnects or holds a node. */
 export type StepReason = Plan['connect' | 'disconnect' | 'hold'][number]['reason']
@@ -87,12 +87,6 @@ export function describeUnexpectedNodes({
   ]
   const others = warnings.filter(({ nodes }) => nodes.length > 0).map(({ code, message }) => ({ code, message }))
   return selfUnlisted ? [SELF_UNLISTED, ...others] : others
-}
-
-/** The warning for nodes whose `global:sync` hangs. */
-export function describeUnsynced(nodes: readonly string[]): string {
-  const advice = 'Check whether a member is dead or hangs. If none does, restart the node.'
-  return `Connected, but not joined, because global:sync has not ended: ${listNames(nodes)}. ${advice}`
 }
 
 /** Whether a message has this node's name, and not just a longer one that contains it. */

@@ -1,7 +1,7 @@
 // Collects why the connections of one node have ended, until the agent's next report takes the reasons.
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { isAtom, type Term } from '../../../beam/etf/term.ts'
-import type { Drop } from '../../state/inputs.ts'
+import type { Drop } from '../../state/drops.ts'
 
 /** The key of a distribution's drop log. It is a symbol, because a user's distribution may have any member. */
 export const DROP_LOG: unique symbol = Symbol('drop log')

@@ -3,7 +3,7 @@
 import { type OptionErrorFields, configMessage, isHidden, isSecret, valueAt } from '../../schema/errors.ts'
 import { RollcallError } from '../../common/error.ts'
 import { hideCredentials, joinMessages, quoteName } from '../../common/excerpt.ts'
-import { nodeListAdvice } from '../node-lists.ts'
+import { nodeListAdvice } from './node-list-advice.ts'
 import type { ConfigOrigin } from './interpolation.ts'
 import { describePasteError } from './invisible-characters.ts'
 import { ASSIGNMENT } from './other-syntax.ts'
