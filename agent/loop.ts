@@ -20,7 +20,10 @@ import type { Role } from './state/role.ts'
 import type { AgentState } from './state/state.ts'
 import type { StatusView } from './status/view.ts'
 
-/** The part of an agent that a single round needs. It is apart from the daemon, so that the bundle of a scheduled host has no servers. */
+/**
+ * The part of an agent that a single round needs. It is apart from the daemon, so that the bundle of a scheduled host
+ * has no servers.
+ */
 export interface AgentLoop {
   readonly view: StatusView
   readonly running: { readonly runner: Runner; readonly clock: Clock; readonly signal: AbortSignal }

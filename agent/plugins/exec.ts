@@ -10,9 +10,9 @@ import type { Source } from '../../sources/source.ts'
 import { runProgram } from '../../runtime/run-program.ts'
 
 /**
- * Runs a program and reads the nodes that it prints: a list as `readNodeLines` reads it, or JSON. The JSON is a list of names or
- * members, or an object with such a list under `members`. Exit code 0 without output means that there is no node. Any other exit code is a failure. An
- * entry without a node name is left out, and the result is then `partial`.
+ * Runs a program and reads the nodes that it prints: a list as `readNodeLines` reads it, or JSON. The JSON is a list of
+ * names or members, or an object with such a list under `members`. Exit code 0 without output means that there is no
+ * node. Any other exit code is a failure. An entry without a node name is left out, and the result is then `partial`.
  */
 export const execSource: Source<ExecOptions> = {
   options: execOptionsSchema,

@@ -2,7 +2,9 @@
 import { type DisconnectCount, MAX_DISCONNECT_REASONS } from '../../core/health/report.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 
-/** For how long a drop counts as recent. With OTP's default tick time, a fault that repeats shows several times in it. */
+/**
+ * For how long a drop counts as recent. With OTP's default tick time, a fault that repeats shows several times in it.
+ */
 export const RECENT_DROPS_MS = 600_000
 
 /** Why a node has lost its connection. */

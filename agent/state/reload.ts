@@ -1,5 +1,5 @@
-// What the loop keeps when its config is reloaded: everything, except what concerns a source or a topology that is gone.
-// A source with other options counts as pending (observations.ts), so its earlier response removes no node.
+// What the loop keeps when its config is reloaded: everything, except what concerns a source or a topology that is
+// gone. A source with other options counts as pending (observations.ts), so its earlier response removes no node.
 import { ownEntry, type State } from '../../core/plan/state.ts'
 import { skipBackoff } from './dials.ts'
 import type { ReloadInput, SourceId } from './inputs.ts'

@@ -89,8 +89,9 @@ export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }
 }
 
 /**
- * Without auth only programs on this machine may call. A web page could still use a browser on this machine: its host name resolves to
- * 127.0.0.1 (DNS rebinding). Such a request has the page's host name in its `Host` header, so this check refuses it.
+ * Without auth only programs on this machine may call. A web page could still use a browser on this machine: its host
+ * name resolves to 127.0.0.1 (DNS rebinding). Such a request has the page's host name in its `Host` header, so this
+ * check refuses it.
  */
 function createHostCheck(): (request: Request) => void {
   // Callers use the same name again and again. To parse it each time would take a quarter of the time of a 304.

@@ -41,8 +41,8 @@ export type ReloadableServer = Served & Pick<ReloadableApp, 'reload'>
 const REQUEST_TIMEOUT_MS = 30_000
 const CLOSE_TIMEOUT_MS = 5_000
 const SWEEP_MS = 50
-// Longer than the minute after which load balancers close an idle connection. Otherwise a request may arrive while the server closes it, and the
-// caller gets a 502. By default Node closes it after 5 s.
+// Longer than the minute after which load balancers close an idle connection. Otherwise a request may arrive while the
+// server closes it, and the caller gets a 502. By default Node closes it after 5 s.
 const KEEP_ALIVE_MS = 75_000
 
 /** Starts the server. It throws as `serve` of functions/node.ts. */
