@@ -158,7 +158,7 @@ test('a command reaches the agent over its socket, or else over agent.listen wit
   await local.capture(() => status({ ...local.common, json: true }))
   await local.capture(() => status({ ...local.common, json: true, mesh: true }))
   await local.capture(() => pause(local.common))
-  assert.deepEqual(requests, ['GET /v1/status', 'GET /v1/mesh?fresh', 'POST /v1/pause'])
+  assert.match(requests.join(), /^GET \/v1\/status\?config=\w+,GET \/v1\/mesh\?fresh,POST \/v1\/pause$/)
 })
 
 test('without an agent a command names each address that it has tried', async (t) => {
