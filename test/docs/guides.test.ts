@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
@@ -19,16 +19,16 @@ async function guide(name: string): Promise<string> {
   return await readFile(join(import.meta.dirname, `../../docs/guides/${name}.md`), 'utf8')
 }
 
-test('systemd accepts the units of docs/guides/sidecar.md', { skip: missingPrograms('systemd-analyze') }, async (t) => {
-  const [agent = '', node = ''] = blocks(await guide('sidecar'), 'ini')
-  const app = '[Service]\nUser=root\nExecStart=/bin/sleep 1\n'
-  const directory = await temporaryDirectory({ 'rollcall.service': agent, 'app.service': app })
+test('systemd accepts the units in infra/systemd', { skip: missingPrograms('systemd-analyze') }, async (t) => {
+  const directory = await temporaryDirectory({ 'app.service': '[Service]\nExecStart=/bin/sleep 1\n' })
   t.after(() => directory.remove())
-  await mkdir(join(directory.path, 'app.service.d'))
-  await writeFile(join(directory.path, 'app.service.d/rollcall.conf'), node)
-  const units = ['rollcall.service', 'app.service'].map((unit) => join(directory.path, unit))
+  const path = (name: string) => join(directory.path, name)
+  await cp(join(import.meta.dirname, '../../infra/systemd'), directory.path, { recursive: true })
+  await cp(path('sidecar-app.conf'), path('app.service.d/rollcall.conf'))
+  await cp(path('controller-boot.conf'), path('controller.service.d/boot.conf'))
+  const units = (await readdir(directory.path)).filter((name) => name.endsWith('.service'))
   // It only prints what it ignores, and exits with 0.
-  const { stderr } = await run('systemd-analyze', ['verify', ...units])
+  const { stderr } = await run('systemd-analyze', ['verify', ...units.map(path)])
   assert.equal(stderr, '')
 })
 

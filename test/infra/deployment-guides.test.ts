@@ -17,6 +17,7 @@ import { directoryWith } from '../cli/set-up.ts'
 import { runCli, startCli } from '../support/cli-process.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
+const UNIT = 'infra/systemd/function.service'
 // Each way to deploy a discovery function with one block of commands: its page, and its section there.
 const DEPLOYMENTS = [
   ['docs/guides/function-deploy.md', 'Cloudflare Workers'],
@@ -74,7 +75,7 @@ describe('the deployment guides', () => {
 
   test('keep the leases in the StateDirectory of the systemd unit', () => {
     const text = section('docs/guides/function-deploy.md', 'systemd')
-    const directory = /^StateDirectory=(.+)$/m.exec(text)?.[1]
+    const directory = /^StateDirectory=(.+)$/m.exec(read(UNIT))?.[1]
     assert.ok(text.includes(`file: /var/lib/${directory}/`))
   })
 
@@ -125,8 +126,8 @@ test("ExecStart of the systemd unit starts the function, and each guide's check 
   const token = /^token\s+(\S+)$/m.exec(printed)?.[1] ?? assert.fail(`No token in: ${printed}`)
   const entry = /^ +- \{ name: agents.*$/m.exec(printed)?.[0] ?? assert.fail(`No auth entry in: ${printed}`)
   await writeFile(join(cwd, 'rollcall.yaml'), sharedConfig().replace(/^ +- \{ name: agents.*$/m, entry))
-  const [, line = ''] = /^ExecStart=\/usr\/bin\/env rollcall (.*)$/m.exec(read('docs/guides/function-deploy.md')) ?? []
-  const args = line.replace('/etc/rollcall', cwd).replace('8787', '0').split(' ')
+  const [, line = ''] = /^ExecStart=\/usr\/bin\/env rollcall (.*)$/m.exec(read(UNIT)) ?? []
+  const args = line.replace('/etc/rollcall', cwd).replace(/\$\{BIND\}/, '127.0.0.1').replace(/\$\{PORT\}/, '0').split(' ')
   const [, served] = await startCli(args, { cwd }).says(/listens on (http:\/\/127\.0\.0\.1:\d+)\./)
 
   for (const [page, title] of DEPLOYMENTS) {
