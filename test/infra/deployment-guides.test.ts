@@ -127,7 +127,11 @@ test("ExecStart of the systemd unit starts the function, and each guide's check 
   const entry = /^ +- \{ name: agents.*$/m.exec(printed)?.[0] ?? assert.fail(`No auth entry in: ${printed}`)
   await writeFile(join(cwd, 'rollcall.yaml'), sharedConfig().replace(/^ +- \{ name: agents.*$/m, entry))
   const [, line = ''] = /^ExecStart=\/usr\/bin\/env rollcall (.*)$/m.exec(read(UNIT)) ?? []
-  const args = line.replace('/etc/rollcall', cwd).replace(/\$\{BIND\}/, '127.0.0.1').replace(/\$\{PORT\}/, '0').split(' ')
+  const args = line
+    .replace('/etc/rollcall', cwd)
+    .replace(/\$\{BIND\}/, '127.0.0.1')
+    .replace(/\$\{PORT\}/, '0')
+    .split(' ')
   const [, served] = await startCli(args, { cwd }).says(/listens on (http:\/\/127\.0\.0\.1:\d+)\./)
 
   for (const [page, title] of DEPLOYMENTS) {

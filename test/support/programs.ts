@@ -22,6 +22,10 @@ const PACKAGES: Record<string, string> = {
   promtool: 'prometheus',
   prometheus: 'prometheus',
   'systemd-analyze': 'systemd',
+  systemctl: 'systemd',
+  'qemu-system-x86_64': 'qemu-system-x86',
+  mke2fs: 'e2fsprogs',
+  ssh: 'openssh-client',
   unshare: 'util-linux',
   nsenter: 'util-linux',
 }
