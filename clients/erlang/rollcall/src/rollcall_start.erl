@@ -19,7 +19,7 @@
     watcher :: pid() | undefined,
     timeout :: pos_integer(),
     began_at :: integer(),
-    %% When the plan last changed, or a connection came up.
+    %% When the plan last changed, a connection came up, or a slow sync ended.
     changed_at :: integer(),
     plan = none :: none | {Listed :: [binary()], IsComplete :: boolean()}
 }).
@@ -47,7 +47,10 @@ planned(Pid, Listed, IsComplete) ->
 watch(#start{client = Client} = Start) ->
     Peers = peers(Start),
     [Client ! {self(), {settled, Peers}} || is_settled(Peers, Start)],
-    wait(Start).
+    receive
+        synced -> wait(Start#start{changed_at = now_ms()})
+    after 0 -> wait(Start)
+    end.
 
 wait(#start{timeout = Timeout, began_at = BeganAt, plan = Previous} = Start) ->
     Tick =
@@ -102,10 +105,14 @@ sync([], _) ->
 sync([Peer | _], #start{changed_at = ChangedAt} = Start) ->
     case application:get_env(kernel, connect_all, true) of
         true ->
+            BeganAt = now_ms(),
             Sync = fun() -> {ok, global:sync()} end,
             rollcall_parallel:race(Sync, fun() -> find_silent(Peer, Start) end, response_time(Start) div 2),
+            %% `global' dials those only after the sync, so the wait begins again after a slow one.
+            WasSlow = now_ms() - BeganAt > ?TICK,
+            [self() ! synced || WasSlow],
             Missing = peers_of(Peer, Start) -- nodes([this, connected]),
-            Missing =:= [] orelse now_ms() - ChangedAt >= response_time(Start);
+            Missing =:= [] orelse (not WasSlow andalso now_ms() - ChangedAt >= response_time(Start));
         false ->
             true
     end.

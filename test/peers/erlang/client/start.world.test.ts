@@ -75,6 +75,20 @@ for (const otp of releases) {
       assert.equal(await added.evaluate('is_pid(global:whereis_name(leader))'), 'true')
     })
 
+    it("waits for its peer's peers after a sync that took long", async (t) => {
+      const lab = await openLab(t, otp, { listed: [1] })
+      const [member, unlisted, added] = await Promise.all([1, 2, 3].map((number) => lab.boot(number)))
+      await unlisted.evaluate(`net_kernel:connect_node('${member.node}'), global:sync()`)
+      await member.evaluate(`global:sync(), ${HOLD_LOCK}`)
+      await added.evaluate(`net_kernel:connect_node('${member.node}')`)
+      assert.equal((await seenAtStart(lab, added, 'join_timeout => 20000')).joined, false)
+      const peersWhenJoined = added.evaluate(`
+        (fun Wait() -> maps:get(joined, rollcall:status()) orelse begin timer:sleep(5), Wait() end end)(),
+        length(nodes())`)
+      await member.evaluate('exit(whereis(lock_holder), kill)')
+      assert.equal(await soon('the join', peersWhenJoined), '2')
+    })
+
     it('returns after join_timeout while the function is down, and a longer one waits for the function', async (t) => {
       const lab = await openLab(t, otp, { listed: [1, 2, 3] })
       await lab.stopFunction()
