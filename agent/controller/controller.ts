@@ -49,7 +49,14 @@ import { sendHeartbeats } from './connections/heartbeat.ts'
 import { createJoinedMarks } from './joins/joined-marks.ts'
 import { createJoins, GLOBAL_MS } from './joins/run-joins.ts'
 import { type ClusterFacts, isCookieInUse } from './cluster-facts.ts'
-import { hasEnded, hasFallenSilent, isSameAddress, type NodeAddress, type NodeRecord } from './node-record.ts'
+import {
+  hasEnded,
+  hasFallenSilent,
+  hasGlobal,
+  isSameAddress,
+  type NodeAddress,
+  type NodeRecord,
+} from './node-record.ts'
 import { type ClusterContext, createNodeTable, type NodeTable, notListed } from './node-table.ts'
 import { createLostPairs } from './lost-pairs.ts'
 import { createRelayScan } from './names/relayed-scan.ts'
@@ -84,6 +91,8 @@ export interface ControllerSeams extends SocketSeam {
   env?: Record<string, string | undefined>
 }
 
+// The nodes that run respond to their first dial within this time.
+const FIRST_DIALS_MS = 5_000
 const DEFAULT_SETTINGS = {
   discoversNames: false,
   isSplit: false,
@@ -163,7 +172,11 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
 
   /** Has the members join a node that the controller could not dial. */
   async function joinThroughMembers(node: NodeName, dialError: unknown): Promise<void> {
-    // The first node that responds would vouch for it alone.
+    // The first node that responds would vouch for it alone. A JavaScript node often has only some connections.
+    const record = records.get(node)
+    if (record !== undefined && !hasGlobal(record)) {
+      await table.settle(() => !table.groupOf(node).isOpening(), Infinity, FIRST_DIALS_MS)
+    }
     await connected.untilListable(node)
     if (table.isInMesh(node)) return
     if (!table.groupOf(node).unreachable().has(node)) throw dialError
