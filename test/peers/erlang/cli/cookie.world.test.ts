@@ -78,7 +78,7 @@ describe('the cookie of the commands', { skip: missingPrograms('erl'), timeout: 
       node: NODES[0],
       beam: { mode: 'sidecar', cookie: '${SERVICE_COOKIE}' },
       sources: [{ exec: { command: ['sh', '-c', `echo ${NODES[0]}; echo ${NODES[1]}`, '${API_KEY}'] } }],
-      agent: { token: '${AGENT_TOKEN}' },
+      agent: { token: '${AGENT_TOKEN}', state: 'state.json' },
     })
     const env = { SERVICE_COOKIE: COOKIE, API_KEY: 'the-key-of-the-api', AGENT_TOKEN: 'the-token-of-the-agent' }
     const agent = startCli(['agent'], { cwd, env })

@@ -99,7 +99,7 @@ suite('a node with its own cron job', { skip: missingPrograms('erl', 'epmd'), ti
     const { b, leave, listed } = await setUp(t)
     const before = await listed(B)
     await b.kill()
-    await assert.rejects(leave(B))
+    await leave(B)
     await until('the deregistration', async () => (await listed(B))?.status === 'leaving')
     assert.equal((await listed(B))?.id, before?.id)
   })

@@ -80,7 +80,8 @@ describe('infra/cron/cron.sh', {
   })
 
   test('does not register a node that is down, and says if no peer can be connected', async (t) => {
-    const { url, close } = await serveSource(0, { registry: { store: 'memory' } })
+    // The lease of the killed node must outlast the next two runs, however slow they are.
+    const { url, close } = await serveSource(0, { registry: { store: 'memory', ttl: '10m' } })
     t.after(close)
     const [a, b, c] = await startNodes(t, url)
     await b.run()
