@@ -30,6 +30,10 @@ for (const setup of ['controller', 'sidecar']) {
     await mesh.untilFullMesh(nodes)
     assert.match((await findings(running, 'node_flapping')).join(), /^n3@\S+ keeps disconnecting.* times in 10 min/)
 
+    // With a third node, `global` could close the connection before the peer's end of it arrives.
+    const dropCount = about('nodedown').length
+    await nodes[2].kill()
+    await until('the loss of the third node', () => about('nodedown').length > dropCount)
     await nodes[1].kill()
     const { reason } = await running.emits('nodedown', ({ node }) => node === names[1])
     assert.equal(reason, 'connection_closed')
@@ -49,6 +53,7 @@ for (const setup of ['controller', 'sidecar']) {
       (await findings(running, 'ticktime_differs')).join(),
       /net_ticktime differs: 8 s on short@.* 60 s on n1@/,
     )
+    await running.emits('nodeup', setup === 'sidecar' ? 1 : 2)
     await nodes[0].freeze()
     assert.equal((await running.emits('nodedown')).reason, 'net_tick_timeout')
   })
