@@ -86,12 +86,18 @@ export function endDisconnecting(state: AgentState, failure: Thrown | undefined,
 }
 
 /** Takes that list. If the node no longer responds, nothing more can be done. */
-export function checkLeft(state: AgentState, report: ConnectionReport | undefined, turn: Turn): void {
+export function checkLeft(state: AgentState, result: ConnectionReport | Thrown, turn: Turn): void {
   const { leave } = state
   if (leave.removal.phase !== 'checking') return
-  const { isNodeDown, fault } = state.connections
-  if (report === undefined)
-    return endRemoval(state, fault && !isNodeDown ? { kind: 'unknown', error: fault.error } : { kind: 'out' }, turn)
+  if (state.life === 'stopped') return endRemoval(state, { kind: 'out' }, turn)
+  if ('thrown' in result) {
+    const hasStopped = reachOf(result.thrown) === 'stopped'
+    return endRemoval(
+      state,
+      hasStopped ? { kind: 'out' } : { kind: 'unknown', error: describeError(result.thrown) },
+      turn,
+    )
+  }
   const members = connectedMembers(state)
   if (members.length === 0) return endRemoval(state, { kind: 'out' }, turn)
   leave.removal = { phase: 'waiting', endsAt: leave.removal.endsAt, since: turn.now, members }

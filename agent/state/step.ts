@@ -112,7 +112,7 @@ function endList(state: AgentState, { purpose, result }: Extract<AgentInput, { t
   const report = isStopped ? undefined : recordList(state, result, turn)
   if (purpose === 'round') return isStopped ? undefined : endListing(state, report, turn)
   if (hadFault && state.connections.fault === undefined) requestRound(state)
-  checkLeft(state, report, turn)
+  checkLeft(state, result, turn)
 }
 
 function startDueJobs(state: AgentState, turn: Turn): void {

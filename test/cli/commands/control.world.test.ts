@@ -107,3 +107,15 @@ test('in a terminal, SIGHUP reloads, and closing the terminal ends the agent', {
   terminal.kill('SIGKILL')
   await until('the agent to end', async () => !(await isRunning()))
 })
+
+test('leave warns if the connections cannot be listed afterwards', async (t) => {
+  const { cwd, start, run } = await setUp(t, '')
+  const exec = { connect: ['true'], disconnect: ['rm', 'peers'], list: ['cat', 'peers'] }
+  const topologies = { web: { sources: [{ static: { nodes: ['b@h'] } }] } }
+  await writeFile(join(cwd, 'peers'), 'b@h')
+  await writeFile(join(cwd, 'rollcall.yaml'), JSON.stringify({ distribution: { exec }, topologies }))
+  await start()
+  const { code, stderr } = await run('leave')
+  assert.match(stderr, /^Warning: Cannot tell whether a@h is still connected/)
+  assert.equal(code, 0)
+})
