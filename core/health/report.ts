@@ -14,8 +14,8 @@ export const REPORT_INTERVAL_MS = 5_000
 const MAX_TEXT_LENGTH = 64
 // The length of an atom.
 const MAX_NAME_LENGTH = 255
-// A reason becomes the label of a metric.
-const SHORT_ATOM = /^[a-z][a-z0-9_]{0,39}$/
+/** The reasons for a disconnect that are kept as they are. A reason becomes the label of a metric. */
+export const SHORT_ATOM = /^[a-z][a-z0-9_]{0,39}$/
 
 /** An expected peer that a node is not connected to. */
 export interface MissingPeer {

@@ -1,4 +1,5 @@
 // Collects why the connections of one node have ended, until the agent's next report takes the reasons.
+import { SHORT_ATOM } from '../../../core/health/report.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { isAtom, type Term } from '../../../beam/etf/term.ts'
 import type { Drop } from '../../state/drops.ts'
@@ -41,5 +42,5 @@ export function createDropLog(): DropLog {
 
 /** Reads a `nodedown_reason`. It can be any term, and becomes a label of a metric, so only a short atom is kept. */
 export function readReason(term: Term | undefined): string {
-  return isAtom(term) && /^[a-z][a-z0-9_]{0,39}$/.test(term.name) ? term.name : 'other'
+  return isAtom(term) && SHORT_ATOM.test(term.name) ? term.name : 'other'
 }
