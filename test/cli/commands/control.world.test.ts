@@ -119,3 +119,9 @@ test('leave warns if the connections cannot be listed afterwards', async (t) => 
   assert.match(stderr, /^Warning: Cannot tell whether a@h is still connected/)
   assert.equal(code, 0)
 })
+
+test('plan --connected skips a node that is commented out', async (t) => {
+  const { run } = await setUp(t, 'node: a@h')
+  const { stdout } = await run('plan', '--connected', 'b@h\r\n#c@h\r\n- d@h # new\r\n')
+  assert.match(stdout, /assuming connections to b@h,d@h$/m)
+})
