@@ -55,7 +55,7 @@ export function createHealthMonitor({ leaseReportOf, now, log, warns }: MonitorO
       !isWithin(WARNING_INTERVAL_MS, warnedAt.get(cache))
     ) {
       warnedAt.set(cache, now())
-      // The alarm in infra/aws/stack.ts matches the end of this line, so `type` comes last.
+      // The alarm in infra/aws/discovery-function.ts matches the end of this line, so `type` comes last.
       log.warn({ topology: cache.topology, type: 'cluster_degraded' }, `cluster degraded: ${health.message}`)
     }
     return health

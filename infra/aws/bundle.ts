@@ -3,9 +3,6 @@ import { basename, join, resolve } from 'node:path'
 import { type BuildOptions, build, type Plugin } from 'esbuild'
 import { nodeModules, assertRunnableBundle, shareChunk } from './node-modules.ts'
 
-/** The entry point of the scheduled controller. */
-export const SCHEDULED_ENTRY = join(import.meta.dirname, 'scheduled-handler.ts')
-
 /** The installed package imports its optional clients lazily, which defeats tree shaking. This redirects those imports to the parts in use. */
 const usedParts: Plugin = {
   name: 'used-parts',

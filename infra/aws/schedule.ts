@@ -1,13 +1,16 @@
 // Turns the stack's Lambda function into a scheduled controller: VPC access, and an EventBridge rule instead of a URL.
+import { join } from 'node:path'
 import { Duration } from 'aws-cdk-lib'
 import { Rule, Schedule } from 'aws-cdk-lib/aws-events'
 import { LambdaFunction as LambdaTarget } from 'aws-cdk-lib/aws-events-targets'
 import { PolicyStatement } from 'aws-cdk-lib/aws-iam'
 import type { CfnFunction, Function as LambdaFunction } from 'aws-cdk-lib/aws-lambda'
+import { readScheduled } from '../../cli/deploy/index.ts'
 import type { Network } from './network.ts'
+import type { Workload } from './stack.ts'
 
 /** Shorter than the schedule's period, so that invocations do not overlap. */
-export const SCHEDULED_TIMEOUT_MS = 50_000
+const SCHEDULED_TIMEOUT_MS = 50_000
 const SCHEDULE_PERIOD = Duration.minutes(1)
 // Lambda needs these for all resources: https://docs.aws.amazon.com/lambda/latest/dg/configuration-vpc.html
 const NETWORK_ACTIONS = [
@@ -19,8 +22,20 @@ const NETWORK_ACTIONS = [
   'ec2:UnassignPrivateIpAddresses',
 ]
 
+/** A controller that runs one round a minute in this network. */
+export function scheduledController(network: Network): Workload {
+  return {
+    // The default names differ, so that deploying a controller does not replace a discovery function.
+    defaultName: 'rollcall-controller',
+    entry: join(import.meta.dirname, 'scheduled-handler.ts'),
+    read: readScheduled,
+    timeoutMs: () => SCHEDULED_TIMEOUT_MS,
+    addTrigger: (lambda) => void schedule(lambda, network),
+  }
+}
+
 /** Attaches the function to the VPC, and invokes it once a minute. */
-export function schedule(lambda: LambdaFunction, network: Network): Rule {
+function schedule(lambda: LambdaFunction, network: Network): Rule {
   // The CDK's `vpc` option needs a VPC lookup, and so credentials. Setting the resource directly keeps `cdk synth` offline.
   const resource = lambda.node.defaultChild as CfnFunction
   resource.vpcConfig = network

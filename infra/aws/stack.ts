@@ -1,5 +1,5 @@
-// The CloudFormation stack: one Lambda function, with a URL (discovery function) or a schedule (controller), and its role, log group, alarms
-// and registry tables. app.ts passes it the validated config and the bundle.
+// The CloudFormation stack: one Lambda function with its role, log group, alarms and registry tables. synthesize.ts
+// passes it the validated config and the bundle.
 import { type App, Aws, CfnOutput, Duration, RemovalPolicy, Stack } from 'aws-cdk-lib'
 import { type Alarm, ComparisonOperator, type Metric, TreatMissingData } from 'aws-cdk-lib/aws-cloudwatch'
 import { SnsAction } from 'aws-cdk-lib/aws-cloudwatch-actions'
@@ -9,23 +9,36 @@ import {
   Architecture,
   Code,
   Function as LambdaFunction,
-  FunctionUrlAuthType,
   LoggingFormat,
   Runtime,
   SystemLogLevel,
 } from 'aws-cdk-lib/aws-lambda'
-import { FilterPattern, LogGroup, RetentionDays } from 'aws-cdk-lib/aws-logs'
+import { LogGroup, RetentionDays } from 'aws-cdk-lib/aws-logs'
 import { Topic } from 'aws-cdk-lib/aws-sns'
-import { type Deployment, OWN_TABLE } from '../../cli/deploy/index.ts'
-import type { Network } from './network.ts'
+import { type Deployment, OWN_TABLE, type readDeployment } from '../../cli/deploy/index.ts'
 import { permissionsOf } from './permissions.ts'
-import { SCHEDULED_TIMEOUT_MS, schedule } from './schedule.ts'
 import { TABLE } from './table.ts'
+
+/** What the Lambda function runs. */
+export interface Workload {
+  /** The stack's name without the `name` option. */
+  readonly defaultName: string
+  /** The file with the handler. */
+  readonly entry: string
+  /** Reads and validates the config. */
+  readonly read: typeof readDeployment
+  timeoutMs(deployment: Deployment): number
+  /** Adds what invokes the function. */
+  addTrigger(lambda: LambdaFunction): void
+  /** The counts of failures that do not fail an invocation, by the name of their alarm. */
+  failureMetrics?(lambda: LambdaFunction, logGroup: LogGroup): Record<string, Metric>
+}
 
 /** The options of {@link createStack}. */
 export interface StackOptions {
   /** The stack's name. */
   readonly name: string
+  readonly workload: Workload
   readonly deployment: Deployment
   /** The directory of the bundle. */
   readonly code: string
@@ -33,14 +46,8 @@ export interface StackOptions {
   readonly alarmTopic?: string | undefined
   /** The function's reserved concurrency. @default the account's limit */
   readonly concurrency?: number | undefined
-  /** If set, the function is a controller in this VPC, with a schedule instead of a URL. @default none */
-  readonly network?: Network | undefined
 }
 
-// Lambda's default timeout is 3 s, but a source may take 5 s. With the default, a slow source would make the call fail, and the caller
-// would not learn why. The rest of the time is for a cold start and the response.
-const MIN_TIMEOUT_MS = 15_000
-const TIMEOUT_MARGIN_MS = 10_000
 // With the EC2 client the process needs about 180 MB. Lambda gives CPU in proportion to memory. The client loads in 0.3 s on a whole CPU, in
 // 1 s with 512 MB and in 4 s with 128 MB. A warm call takes 1 or 2 ms with any size.
 const MEMORY_MB = 512
@@ -50,10 +57,10 @@ const ALARM_PERIODS = { evaluationPeriods: 3, datapointsToAlarm: 2 }
 // Calls that take this fraction of the timeout raise an alarm. No agent waits that long, and Lambda is close to killing them.
 const SLOW_FRACTION = 0.8
 
-/** Adds the stack: the function with its URL or its schedule, its role, log and alarms, and the tables for the leases of its registries. */
+/** Adds the stack: the function with its trigger, role, log and alarms, and the tables of its registries. */
 export function createStack(
   app: App,
-  { name, deployment, code, alarmTopic, concurrency, network }: StackOptions,
+  { name, deployment, code, alarmTopic, concurrency, workload }: StackOptions,
 ): Stack {
   const stack = new Stack(app, name, { description: 'rollcall: node discovery' })
   const logGroup = new LogGroup(stack, 'Log', {
@@ -74,11 +81,8 @@ export function createStack(
     role.addToPolicy(new PolicyStatement({ actions: ['ssm:GetParameters'], resources }))
   }
 
-  const timeoutMs = network
-    ? SCHEDULED_TIMEOUT_MS
-    : Math.max(MIN_TIMEOUT_MS, deployment.longestAskMs + TIMEOUT_MARGIN_MS)
   // Lambda accepts whole seconds only.
-  const timeout = Duration.seconds(Math.ceil(timeoutMs / 1_000))
+  const timeout = Duration.seconds(Math.ceil(workload.timeoutMs(deployment) / 1_000))
   const lambda = new LambdaFunction(stack, 'Function', {
     runtime: Runtime.NODEJS_24_X,
     architecture: Architecture.ARM_64,
@@ -98,16 +102,16 @@ export function createStack(
     },
     ...(concurrency !== undefined && { reservedConcurrentExecutions: concurrency }),
   })
-  // The app authenticates callers with the config's `auth`. IAM cannot: every agent has a token, but not every agent has a role.
-  if (network === undefined) output(stack, 'Url', lambda.addFunctionUrl({ authType: FunctionUrlAuthType.NONE }).url)
-  else schedule(lambda, network)
+  workload.addTrigger(lambda)
 
   const slowest = timeout.toMilliseconds() * SLOW_FRACTION
+  const sum = { period: PERIOD, statistic: 'Sum' }
+  const failures = Object.entries(workload.failureMetrics?.(lambda, logGroup) ?? {})
   const alarms = [
-    alarm(stack, 'Errors', lambda.metricErrors({ period: PERIOD, statistic: 'Sum' }), 1),
-    alarm(stack, 'Throttles', lambda.metricThrottles({ period: PERIOD, statistic: 'Sum' }), 1),
+    alarm(stack, 'Errors', lambda.metricErrors(sum), 1),
+    alarm(stack, 'Throttles', lambda.metricThrottles(sum), 1),
     alarm(stack, 'Slow', lambda.metricDuration({ period: PERIOD, statistic: 'p99' }), slowest),
-    ...(network === undefined ? [alarm(stack, 'Degraded', degradedMetric(logGroup, name), 1)] : []),
+    ...failures.map(([id, metric]) => alarm(stack, id, metric.with(sum), 1)),
   ]
   if (alarmTopic !== undefined) {
     const action = new SnsAction(Topic.fromTopicArn(stack, 'AlarmTopic', alarmTopic))
@@ -117,19 +121,8 @@ export function createStack(
   return stack
 }
 
-/** Counts the warnings of functions/health/monitor.ts. */
-function degradedMetric(logGroup: LogGroup, stackName: string): Metric {
-  // Lambda puts each of the function's JSON lines into `message`, as a string. Matching its end keeps the path of a
-  // request, which anyone can choose, from raising the alarm.
-  const filter = logGroup.addMetricFilter('Degraded', {
-    filterPattern: FilterPattern.regexValue('$.message', '=', 'type...cluster_degraded..$'),
-    metricNamespace: `rollcall/${stackName}`,
-    metricName: 'Degraded',
-  })
-  return filter.metric({ period: PERIOD, statistic: 'Sum' })
-}
-
-function output(stack: Stack, id: string, value: string): CfnOutput {
+/** Adds a value that `cdk deploy` prints. */
+export function output(stack: Stack, id: string, value: string): CfnOutput {
   return new CfnOutput(stack, id, { value })
 }
 

@@ -242,11 +242,13 @@ describe('the table of a registry', () => {
 
 describe('the stack', { skip: missingCdk() }, async () => {
   const { templateOf } = await import('../../infra/aws/template.ts')
+  const { discoveryFunction } = await import('../../infra/aws/discovery-function.ts')
+  const { scheduledController } = await import('../../infra/aws/schedule.ts')
   const directory = await directoryWith({ after }, { 'code/index.mjs': 'export const handler = () => {}' })
 
   function template(deployment: Deployment, options = {}) {
     return templateOf(
-      { name: 'rollcall', deployment, code: join(directory, 'code'), ...options },
+      { name: 'rollcall', workload: discoveryFunction, deployment, code: join(directory, 'code'), ...options },
       join(directory, 'out'),
     )
   }
@@ -409,7 +411,9 @@ describe('the stack', { skip: missingCdk() }, async () => {
     const config = `distribution: { beam: { mode: controller, cookie: "\${COOKIE}" } }
 topologies: { web: { sources: [{ ${EC2} }] } }`
     const network = { subnetIds: ['subnet-0123456789abcdef0'], securityGroupIds: ['sg-0123456789abcdef0'] }
-    const made = template(readScheduled(config, { file: 'rollcall.yaml', env: { COOKIE: 'hunter2' } }), { network })
+    const made = template(readScheduled(config, { file: 'rollcall.yaml', env: { COOKIE: 'hunter2' } }), {
+      workload: scheduledController(network),
+    })
     const { VpcConfig, Timeout } = only(made, 'AWS::Lambda::Function')
     assert.deepEqual(
       [VpcConfig, Timeout],
@@ -429,7 +433,10 @@ topologies: { web: { sources: [{ ${EC2} }] } }`
       securityGroupIds: ['sg-0123456789abcdef0'],
       ipv6AllowedForDualStack: true,
     }
-    const { VpcConfig } = only(template(read([DNS]), { network }), 'AWS::Lambda::Function')
+    const { VpcConfig } = only(
+      template(read([DNS]), { workload: scheduledController(network) }),
+      'AWS::Lambda::Function',
+    )
     assert.equal(VpcConfig.Ipv6AllowedForDualStack, true)
   })
 

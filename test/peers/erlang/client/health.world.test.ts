@@ -154,7 +154,7 @@ describe("a function's health names each fault, and no rolling deploy", labSuite
     )
 
     await instances[0].fetch('/"type":"cluster_degraded"}')
-    const stack = await readFile(new URL('../../../../infra/aws/stack.ts', import.meta.url), 'utf8')
+    const stack = await readFile(new URL('../../../../infra/aws/discovery-function.ts', import.meta.url), 'utf8')
     const filter = new RegExp(/regexValue\('\$\.message', '=', '(.+)'\)/.exec(stack)[1])
     const events = instances.flatMap((instance) =>
       instance
