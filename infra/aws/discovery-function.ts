@@ -23,6 +23,8 @@ export const discoveryFunction: Workload = {
     output(lambda.stack, 'Url', url)
   },
   failureMetrics: (lambda, logGroup) => ({
+    // A response with a 5xx status is a successful invocation, so the metric `Errors` does not count it.
+    ServerErrors: lambda.metric('Url5xxCount'),
     Degraded: degradedMetric(logGroup, lambda.stack.stackName),
   }),
 }

@@ -1,31 +1,72 @@
-// Loads secrets from SSM Parameter Store at a cold start, so that the CloudFormation template contains only their names.
+// Loads secrets from SSM Parameter Store, so that the CloudFormation template contains only their names. Lambda keeps
+// a busy instance for hours, so a value that was missing or wrong must not last as long as the instance.
 
-/** The environment of a process. */
-export type Environment = Record<string, string | undefined>
+type Environment = Record<string, string | undefined>
+type Handler<Args extends unknown[], Result> = (...args: Args) => Promise<Result>
 
 // The most names that one call accepts: https://docs.aws.amazon.com/systems-manager/latest/APIReference/API_GetParameters.html
 const MAX_NAMES_PER_CALL = 10
 // In a VPC without a route to SSM, connections hang. With this timeout, the client's three attempts fit into Lambda's 10 s init phase.
 const CONNECT_MS = 2_000
+// Each read costs a KMS request for each secret, and counts toward a rate limit that the whole account shares.
+const REFRESH_INTERVAL_MS = 30_000
+// A caller waits for the refresh, and gives up after 5 s.
+const REFRESH_TIMEOUT_MS = 1_000
 
 /**
- * Reads parameters from SSM Parameter Store into `env`. The last part of a path is the variable's name. Variables that are already set stay
- * as they are. A missing parameter leaves its variable unset, and config validation then reports it. Throws if the store cannot be read, so
- * that Lambda starts a new instance at the next invocation.
+ * Creates a handler with the parameters that `ROLLCALL_PARAMETERS` names, and replaces it when one of them changes. The
+ * last part of a path is the variable's name. A variable that `env` has is not read. Rejects if a parameter cannot be
+ * read at first, so that Lambda starts a new instance for the next invocation. A later failure keeps the last values.
  */
-export async function readParameters(paths: readonly string[], env: Environment): Promise<void> {
-  const wanted = paths.filter((path) => env[variableOf(path)] === undefined)
-  if (wanted.length === 0) return
+export async function withParameters<Args extends unknown[], Result>(
+  createHandler: (env: Environment) => Promise<Handler<Args, Result>>,
+  env: Environment = process.env,
+): Promise<Handler<Args, Result>> {
+  const paths = env['ROLLCALL_PARAMETERS']?.split(',').filter((path) => env[variableOf(path)] === undefined) ?? []
+  if (paths.length === 0) return await createHandler(env)
+  let values = await readParameters(paths)
+  let readAt = Date.now()
+  let handler = await createHandler({ ...env, ...values })
+
+  async function refresh(): Promise<void> {
+    readAt = Date.now()
+    const current = await readParameters(paths, { abortSignal: AbortSignal.timeout(REFRESH_TIMEOUT_MS) })
+    if (Object.keys(current).every((name) => current[name] === values[name])) return
+    handler = await createHandler({ ...env, ...current })
+    values = current
+  }
+
+  return async (...args) => {
+    if (Math.abs(Date.now() - readAt) >= REFRESH_INTERVAL_MS) await refresh().catch(warnOfOldValues)
+    return await handler(...args)
+  }
+}
+
+/** The value of each parameter, by the name of its variable. */
+async function readParameters(paths: readonly string[], options?: { abortSignal: AbortSignal }): Promise<Environment> {
   const { GetParametersCommand, SSMClient } = await import('./ssm-client.ts')
   const client = new SSMClient({ requestHandler: { connectionTimeout: CONNECT_MS } })
-  for (let start = 0; start < wanted.length; start += MAX_NAMES_PER_CALL) {
-    const Names = wanted.slice(start, start + MAX_NAMES_PER_CALL)
-    const { Parameters = [] } = await client
-      .send(new GetParametersCommand({ Names, WithDecryption: true }))
-      .catch(throwWithAdvice)
-    for (const { Name = '', Value } of Parameters) env[variableOf(Name)] = Value
+  const values: Environment = {}
+  try {
+    for (let start = 0; start < paths.length; start += MAX_NAMES_PER_CALL) {
+      const Names = paths.slice(start, start + MAX_NAMES_PER_CALL)
+      const command = new GetParametersCommand({ Names, WithDecryption: true })
+      const { Parameters = [] } = await client.send(command, options).catch(throwWithAdvice)
+      for (const { Name = '', Value } of Parameters) values[variableOf(Name)] = Value
+    }
+  } finally {
+    client.destroy()
   }
-  client.destroy()
+  // The call succeeds even if a parameter does not exist.
+  const missing = paths.filter((path) => values[variableOf(path)] === undefined)
+  if (missing.length === 0) return values
+  const advice = "Store it in the function's region with aws ssm put-parameter. No new deployment is needed."
+  throw new Error(`Parameter Store has no ${missing.join(' and no ')}. ${advice}`)
+}
+
+function warnOfOldValues({ message }: Error): void {
+  // oxlint-disable-next-line no-console -- Lambda takes the log level from the method
+  console.warn(`Secrets not refreshed, keeping the previous values. ${message}`)
 }
 
 function throwWithAdvice(cause: Error): never {

@@ -1,9 +1,6 @@
-// The entry point of the scheduled controller. At a cold start it reads the config's variables from SSM Parameter Store.
+// The entry point of the scheduled controller. It reads the config's variables from SSM Parameter Store.
 import { createHandler } from '../../agent/lambda.ts'
-import { readParameters } from './parameters.ts'
-
-const { ROLLCALL_PARAMETERS: paths } = process.env
-if (paths !== undefined) await readParameters(paths.split(','), process.env)
+import { withParameters } from './parameters.ts'
 
 /** The AWS Lambda handler. */
-export const handler = await createHandler()
+export const handler = await withParameters(createHandler)

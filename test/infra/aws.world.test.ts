@@ -378,7 +378,7 @@ describe('the stack', { skip: missingCdk() }, async () => {
     assert.doesNotMatch(JSON.stringify(made), /10\.9\.8\.7/)
   })
 
-  test('raises an alarm if calls fail, are throttled or take almost too long, and if the cluster is degraded', () => {
+  test('raises an alarm if calls fail, get a 5xx, are throttled or take almost too long, and if the cluster is degraded', () => {
     const topic = 'arn:aws:sns:eu-west-1:123456789012:alarms'
     const made = template(read([DNS]), { alarmTopic: topic })
     const alarms = resources(made, 'AWS::CloudWatch::Alarm')
@@ -394,16 +394,20 @@ describe('the stack', { skip: missingCdk() }, async () => {
         ['Errors', 'Sum', 1, 'notBreaching', [topic]],
         ['Throttles', 'Sum', 1, 'notBreaching', [topic]],
         ['Duration', 'p99', 12_000, 'notBreaching', [topic]],
+        ['Url5xxCount', 'Sum', 1, 'notBreaching', [topic]],
         ['Degraded', 'Sum', 1, 'notBreaching', [topic]],
       ],
     )
+    const { Namespace, Dimensions } = alarms[3]
+    const functionName = { Name: 'FunctionName', Value: { Ref: idOf(made, 'AWS::Lambda::Function') } }
+    assert.deepEqual([Namespace, Dimensions], ['AWS/Lambda', [functionName]])
     const [{ FilterPattern, MetricTransformations }] = resources(made, 'AWS::Logs::MetricFilter')
     assert.equal(FilterPattern, '{ $.message = %type...cluster_degraded..$% }')
     assert.equal(MetricTransformations[0].MetricNamespace, alarms.at(-1).Namespace)
     const quiet = resources(template(read([DNS])), 'AWS::CloudWatch::Alarm')
     assert.deepEqual(
       quiet.map(({ AlarmActions }) => AlarmActions),
-      [undefined, undefined, undefined, undefined],
+      alarms.map(() => undefined),
     )
   })
 
