@@ -5,6 +5,7 @@ import { createEdgeApp, type Env } from './hosts/edge-app.ts'
 import { edgeSources } from './hosts/edge-sources.ts'
 import { ownerOf } from './hosts/durable-object.ts'
 import { statusPage } from './routes/status-page.ts'
+import { warmUp } from './hosts/warm-up.ts'
 
 export { RegistryObject } from './hosts/durable-object.ts'
 
@@ -29,21 +30,31 @@ interface Execution {
  * export default createWorker()
  */
 export function createWorker(): Worker {
+  const options = { loaders: edgeSources, stores: { 'durable-object': refuseToOpen }, routes: { '/': statusPage } }
+  warmUp(options)
   // The isolate keeps one app for all requests, so that callers share the cached responses.
   let app: Hono<{ Bindings: Bindings }> | undefined
+  let builtFrom: string | undefined
   return {
     fetch(request, env, execution) {
-      app ??= createEdgeApp(env, {
-        loaders: edgeSources,
-        stores: { 'durable-object': refuseToOpen },
-        routes: { '/': statusPage },
-        ownerOf: (topology, config) => ownerOf(topology, config, env),
-      })
+      const settings = settingsOf(env)
+      if (app === undefined || settings !== builtFrom) {
+        app = createEdgeApp(env, { ...options, ownerOf: (topology, config) => ownerOf(topology, config, env) })
+        builtFrom = settings
+      }
       // A query belongs to the request that started it. Without `waitUntil` it would die with that request, and other callers would wait in
       // vain.
       return app.fetch(request, execution)
     },
   }
+}
+
+/**
+ * A string that changes with the config and with each of its variables. An isolate can outlive such a change:
+ * https://developers.cloudflare.com/workers/runtime-apis/bindings/#making-changes-to-bindings
+ */
+function settingsOf(env: Env): string {
+  return String(env.ROLLCALL_CONFIG).replace(/\$\{(\w+)/g, (_reference, name: string) => JSON.stringify(env[name]))
 }
 
 function refuseToOpen(): never {

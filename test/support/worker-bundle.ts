@@ -24,6 +24,7 @@ export interface Part {
 
 /** What each part costs the Worker. A file belongs to the first part that names it. */
 export const PARTS: readonly Part[] = [
+  { name: 'the warm-up', files: /warm-up\.ts$/, atMost: 1024 },
   { name: 'the health', files: /(core|functions)\/health\//, atMost: 9 * 1024 },
   {
     name: 'the registry and the callers that wait',

@@ -19,10 +19,10 @@ describe('the bundle of the worker', () => {
     })
   }
 
-  it('costs at most 53.5 KiB of compressed upload for rollcall itself', async () => {
+  it('costs at most 54 KiB of compressed upload for rollcall itself', async () => {
     const { outputFiles } = await build({ ...WORKER_BUNDLE, packages: 'external' })
     const bytes = gzipSync(outputFiles[0]?.contents ?? '').length
-    assert.ok(bytes > 1024 && bytes <= 53.5 * 1024, `${bytes} bytes`)
+    assert.ok(bytes > 1024 && bytes <= 54 * 1024, `${bytes} bytes`)
   })
 
   it('contains no code that only other hosts and agents need', () => {

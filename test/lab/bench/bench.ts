@@ -5,7 +5,7 @@ import { inspect, parseArgs } from 'node:util'
 import { clientJoinFigures } from './client-joins.ts'
 import { clientMeshFigures } from './client-mesh.ts'
 import { clientRestFigures } from './client-rest.ts'
-import { coldFigures, edgeFigures } from './edge.ts'
+import { coldFigures, edgeFigures, firstRequestFigures } from './edge.ts'
 import { type Figure, isMet, type Skipped } from './figure.ts'
 import { fleetFigures } from './fleet.ts'
 import { healthFigures } from './health.ts'
@@ -25,6 +25,7 @@ const parts: Record<string, (place: Place) => Promise<readonly (Figure | Skipped
   member: memberFigures,
   http: httpFigures,
   lambda: coldFigures,
+  worker: firstRequestFigures,
   edge: edgeFigures,
   registry: registryFigures,
   writes: writeFigures,

@@ -1,7 +1,11 @@
+import { createHash } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import { build } from 'esbuild'
 import { bundle } from '../../../infra/aws/bundle.ts'
 import { sizesOf, WORKER_BUNDLE } from '../../support/worker-bundle.ts'
+import { startUpstream } from '../../support/upstream.ts'
 import { lineOf, startNode } from './child.ts'
 import { type Figure, median, timeFigure } from './figure.ts'
 import { httpFigure } from './http.ts'
@@ -131,5 +135,49 @@ async function workerdFigure(place: Place): Promise<Figure> {
     return await httpFigure('GET members on workerd, 100 of them (log: warn)', urlOf('rollcall'), urlOf('bare'))
   } finally {
     await workerd.end()
+  }
+}
+
+/** The CPU time of a new isolate's first plan, with a token and a DNS lookup, compared with its second. */
+export async function firstRequestFigures(place: Place): Promise<Figure[]> {
+  const upstream = await startUpstream()
+  const token = 'the-token-of-this-benchmark'
+  const dns = { query: 'web.test.', basename: 'app', server: upstream.server }
+  const config = JSON.stringify({
+    topologies: { web: { sources: [{ dns }] }, other: { sources: [{ dns }] } },
+    auth: [{ name: 'nodes', sha256: createHash('sha256').update(token).digest('hex') }],
+  })
+  const bindings = [`(name = "ROLLCALL_CONFIG", text = ${JSON.stringify(config)})`]
+  const request = {
+    method: 'POST',
+    headers: { authorization: `Bearer ${token}`, accept: 'text/plain' },
+    body: JSON.stringify({ self: 'app@10.0.0.1', connected: [] }),
+  }
+  upstream.say('web.test', ['10.0.0.1', '10.0.0.2', '10.0.0.3'])
+  // Each Worker has its own isolate. The first one also pays for the process, so it does not count.
+  const workers = Array.from({ length: IMPORTS + 1 }, (_, index) => ({ name: `w${index}`, bindings }))
+  const workerd = await startWorkerd(workers, place)
+  const threadMs = async () => Number.parseInt(await readFile(`/proc/${workerd.pid}/schedstat`, 'utf8'), 10) / 1e6
+
+  async function planMs(url: string, topology: string): Promise<number> {
+    const before = await threadMs()
+    const text = await (await fetch(`${url}/v1/topologies/${topology}/plan`, request)).text()
+    if (!text.includes('app@10.0.0.3')) throw new Error(`expected a plan, got ${text}`)
+    // The kernel updates the time of a running thread only at each tick.
+    await setTimeout(20)
+    return (await threadMs()) - before
+  }
+
+  try {
+    const [first, second]: number[][] = [[], []]
+    for (const url of workerd.urls.values()) {
+      first.push(await planMs(url, 'web'))
+      second.push(await planMs(url, 'other'))
+    }
+    const times = { subject: median(first.slice(1)), floor: median(second.slice(1)) }
+    return [timeFigure("CPU time of a Worker's first plan, against its second", times)]
+  } finally {
+    await workerd.end()
+    await upstream.close()
   }
 }

@@ -58,6 +58,8 @@ const config :Workerd.Config = (services = [${services.join(', ')}], sockets = [
     ['serve', '--control-fd=1', file],
     { root },
   )
+  // Each Worker waits for its own line.
+  for (const emitter of [child.process, child.process.stdout]) emitter?.setMaxListeners(0)
   const urls = await Promise.all(
     workers.map(async ({ name }): Promise<[string, string]> => {
       const line = await lineOf(child, new RegExp(`^.*"socket":"${name}".*$`))
