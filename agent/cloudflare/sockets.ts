@@ -164,7 +164,11 @@ function streamOf(connect: () => Promise<WorkerSocket>): OpeningStream {
   return { stream, settled: Promise.race([opened, closed.promise]) }
 }
 
-/** A refusal gets the code that it has on Node.js: https://developers.cloudflare.com/workers-vpc/reference/troubleshooting/ */
+/**
+ * A refusal gets the code that it has on Node.js, if the error names it as Cloudflare documents for `fetch`:
+ * https://developers.cloudflare.com/workers-vpc/reference/troubleshooting/
+ * workerd has one text for every failed `connect`. That cannot count as a refusal, or a broken tunnel would look fine.
+ */
 function connectError(cause: unknown): Error {
   const error = new Error(`${causeOf(cause)} (from the binding ${NETWORK})`, { cause })
   return /connection[_ ]refused/i.test(error.message) ? Object.assign(error, { code: 'ECONNREFUSED' }) : error

@@ -48,6 +48,7 @@ describe('the Worker of docs/guides/scheduled.md, bundled by wrangler from the p
     const printed = await run([WRANGLER, ...deploy.split(' '), '--dry-run', '--outdir', 'out'], { cwd: project, bin })
     assert.match(printed, /env\.NETWORK .*VPC Network/)
     settings = readSettings({ config: join(project, 'wrangler.toml') })
+    assert.equal(settings.observability.enabled, true)
     assert.deepEqual(settings.triggers.crons, ['* * * * *'])
   })
 
@@ -146,6 +147,14 @@ describe('the Worker of docs/guides/scheduled.md, bundled by wrangler from the p
     await worker.logged(/c@127\.0\.0\.3.*not_registered/)
     await worker.logged(/127\.0\.0\.4:4369.* \(from the binding NETWORK\)/)
     await worker.logged(/127\.0\.0\.5:4369.*\d+ ms/)
+  })
+
+  it('fails if one of two hosts refuses, because the same error could mean a broken tunnel', async (t) => {
+    const source = { static: { nodes: NODES.slice(0, 2) } }
+    const routeOf = (host: string) => (host === HOSTS[1] ? 'refused' : undefined)
+    const { worker } = await start(t, NODES.slice(0, 1), { source, routeOf })
+    assert.equal(await worker.trigger(), 'exception')
+    await worker.logged(/not formed.*127\.0\.0\.2:4369/)
   })
 
   it('reaches the nodes behind more hosts than it may open connections to at once', async (t) => {
