@@ -1,5 +1,6 @@
 import { tooManyErrors, warnIn } from '../../core/config/config.ts'
 import { functionConfigSchema, functionSourceSchemas, topologyConfigs } from '../../core/config/function-config.ts'
+import { registryWarnings } from '../../core/config/registry-warnings.ts'
 import { parseTyped } from '../../core/config/text/coerce.ts'
 import { isOptionError, locatedError } from '../../core/config/text/error-position.ts'
 import { interpolate } from '../../core/config/text/interpolation.ts'
@@ -37,7 +38,10 @@ export function functionWarnings(functionConfig: object, raw: unknown, file: str
     errors.push(...byOption.slice(0, MAX_ERRORS).map((own) => explainIssues(file, own, raw)))
     for (const warning of valueWarnings(values, warn)) warnings.push(warning)
     requireUsable(values)
-    if (parsed.success) topologyConfigs(parsed.data.topologies, file, functionSources)
+    if (parsed.success) {
+      const topologies = topologyConfigs(parsed.data.topologies, file, functionSources)
+      warnings.push(...registryWarnings({ topologies, auth: parsed.data.auth }, warn))
+    }
   } catch (error) {
     errors.push(error instanceof RangeError ? tooManyErrors(file) : error)
   }

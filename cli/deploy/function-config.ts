@@ -3,6 +3,8 @@ import { configError } from '../../core/schema/errors.ts'
 import type { FunctionConfig } from '../../core/config/function-config.ts'
 import { type AppOptions, buildApp } from '../../functions/api/app.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
+import { registryWarnings } from '../../core/config/registry-warnings.ts'
+import { createWarn } from '../../core/config/warnings.ts'
 
 /** A config as written in the file, with each `${NAME}` unresolved. */
 export type RawConfig = Record<string, unknown>
@@ -38,6 +40,12 @@ export function validateFunction(
     throw configError(file, [], `missing section auth. ${advice}`)
   }
   buildApp({ ...host, stores: { [store]: unopened }, topologies, auth, log: createConsoleLog('silent') })
+}
+
+/** A message for each registry that no token may register with. */
+export function scopeWarnings(config: FunctionConfig, file: string): string[] {
+  const warn = createWarn(() => file)
+  return registryWarnings(config, warn).map(({ message }) => message)
 }
 
 /** What a config without `auth` lacks for a discovery function. One written for an agent usually lacks a basename too, so one message names both. */

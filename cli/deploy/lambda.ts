@@ -10,7 +10,14 @@ import { parseScheduledConfig } from '../../agent/config/scheduled.ts'
 import { parseYaml } from '../../agent/config/yaml.ts'
 import { literalSecretWarnings } from '../config/literal-secrets.ts'
 import { checkSources, type DeployedSource } from './lambda-limits.ts'
-import { requireMap, type RawConfig, validateFunction, functionPart, variablesOf } from './function-config.ts'
+import {
+  requireMap,
+  type RawConfig,
+  validateFunction,
+  functionPart,
+  scopeWarnings,
+  variablesOf,
+} from './function-config.ts'
 
 /** The value of a registry's `table` for the table that the stack creates. */
 export const OWN_TABLE = '${ROLLCALL_TABLE}'
@@ -125,7 +132,7 @@ function deploymentOf(raw: RawConfig, parsed: FunctionConfig, file: string): Dep
   }
   const parsedSources = Object.values(parsed.topologies).flatMap((topology) => topology.sources)
   const sources = sourcesOf(raw)
-  const warnings = [...checkSources(sources, file), ...literalSecretWarnings(raw, file)]
+  const warnings = [...checkSources(sources, file), ...literalSecretWarnings(raw, file), ...scopeWarnings(parsed, file)]
   return {
     config,
     variables: variablesOf(config).filter((name) => !OWN_VARIABLE.test(name)),

@@ -7,7 +7,7 @@ import type { ConfigOrigin } from '../../core/config/text/interpolation.ts'
 import { edgeSources } from '../../functions/hosts/edge-sources.ts'
 import { ownerOf } from '../../functions/hosts/durable-object.ts'
 import { readConfigVariable } from '../../agent/config/from-env.ts'
-import { validateFunction, variablesOf } from './function-config.ts'
+import { scopeWarnings, validateFunction, variablesOf } from './function-config.ts'
 
 /** The parts of a wrangler.toml, or of one environment in it, that decide whether the Worker can run. */
 export interface WorkerSettings {
@@ -23,7 +23,8 @@ const DUMMY_SECRET = 'a1'.repeat(32)
 
 /**
  * Throws `config` if Cloudflare would refuse the `ROLLCALL_CONFIG` of these settings, or if the Worker could not run with it. `env` has values
- * for the secrets. A secret needs one only if it must have a certain format, such as a URL.
+ * for the secrets. A secret needs one only if it must have a certain format, such as a URL. `warn` gets a message for
+ * each part of the config that is valid, but cannot work.
  *
  * @example
  * import { checkWorker } from 'rollcall/deploy'
@@ -34,6 +35,7 @@ const DUMMY_SECRET = 'a1'.repeat(32)
 export function checkWorker(
   { vars = {}, secrets, durable_objects }: WorkerSettings,
   { file, env }: ConfigOrigin,
+  warn?: (message: string) => void,
 ): void {
   const raw = readConfigVariable({ file, env: vars })
   const text = String(vars['ROLLCALL_CONFIG'])
@@ -59,6 +61,7 @@ export function checkWorker(
     loaders: edgeSources,
     ownerOf: (name, topology) => ownerOf(name, topology, bindings),
   })
+  for (const message of scopeWarnings(config, file)) warn?.(message)
 }
 
 /** Validates the config. An error may come from the dummy value of an `unset` secret, so the message mentions those. */

@@ -31,10 +31,10 @@ import { experimental_readRawConfig } from 'wrangler'
 const file = 'wrangler.toml'
 const { rawConfig } = await experimental_readRawConfig({ config: file })
 try {
-  checkWorker(rawConfig, { file, env: process.env })
+  checkWorker(rawConfig, { file, env: process.env }, console.warn)
   for (const [name, settings] of Object.entries(rawConfig.env ?? {})) {
     console.log(\`checking env.\${name}\`)
-    checkWorker(settings, { file, env: process.env })
+    checkWorker(settings, { file, env: process.env }, console.warn)
   }
 } catch (error) {
   if (!(error instanceof RollcallError)) throw error

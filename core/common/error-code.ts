@@ -15,6 +15,7 @@ export type ErrorCode =
   | 'unfilled_template'
   | 'value_trimmed'
   | 'empty_secret'
+  | 'no_register_scope'
   | 'invalid_utf8'
   | 'reserved_name'
   | 'usage'

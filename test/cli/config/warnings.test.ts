@@ -104,3 +104,22 @@ test('rollcall config hides what may be a password before the @ in the path of a
   const raw = { topologies: { web: { sources: [{ function: { url: 'https://me:7/zebra@api.test' } }] } } }
   assert.doesNotMatch(JSON.stringify(resolveConfig(raw, origin)), /zebra/)
 })
+
+test('a registry gets a warning only if no token may register with it', async (t) => {
+  const topologies = { web: { sources: [{ registry: {} }] }, jobs: { sources: ['none'] } }
+  const token = (more) => [{ name: 'nodes', sha256: 'a1'.repeat(32), ...more }]
+  for (const [auth, count] of [
+    [token(), 1],
+    [token({ verbs: ['register'], topologies: ['jobs'] }), 1],
+    [token({ verbs: ['register'], topologies: ['web'] }), 0],
+    [token({ verbs: ['register'] }), 0],
+    ['none', 0],
+    [undefined, 0],
+  ]) {
+    for (const json of [false, true]) {
+      const { code, lines } = await printed(t, { topologies, auth }, json)
+      assert.deepEqual([code, lines.length], [0, count], JSON.stringify(auth))
+      for (const line of lines) assert.match(line, /topologies\.web: no token may register/)
+    }
+  }
+})
