@@ -128,6 +128,11 @@ function createProgram(exit: (code: number) => void): Command {
       new Argument('[place]', 'where the nodes or the discovery function run (default: detected)').choices(PLATFORMS),
     )
     .option('--app <name>', 'the name of the app, from which the generated names are made (default: detected)')
+    .option(
+      '--source <source>',
+      "for lambda and worker: a source as in the config, such as 'ec2: { tags: { app: shop } }'; repeatable",
+      (text, earlier: readonly string[] = []) => [...earlier, text],
+    )
   command('agent', 'keep the nodes connected, as a controller or as a sidecar, until SIGTERM')
   command('once', 'run one round: query the sources, then connect and disconnect nodes').option(...state)
   command('look', 'query each source once, and print the nodes that it lists')

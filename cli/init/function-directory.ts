@@ -1,8 +1,10 @@
 // What `rollcall init worker` and `rollcall init lambda` share: a self-contained npm project that deploys rollcall from a tarball.
 import { createHash, randomBytes } from 'node:crypto'
+import { fieldsOf } from '../../agent/config/yaml.ts'
 import { formatPath } from '../../core/schema/errors.ts'
 import { withSecretVariables } from '../config/literal-secrets.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
+import { toFlowYaml } from './config-text.ts'
 import { type DeploymentKind, type DeploymentName, findExistingName, nameDeployment } from './deployment-name.ts'
 import { type InitOutput, withArchive } from './output.ts'
 import type { PackageArchive } from './package-archive.ts'
@@ -34,6 +36,15 @@ interface FunctionDirectory extends InitOutput {
   readonly packages: Readonly<Record<string, string>>
 }
 
+/** What the generator for a host returns. */
+export interface HostOutput extends InitOutput {
+  readonly directory: string
+  /** The validated config of the discovery function. Absent for a scheduled controller. */
+  readonly served?: RawConfig
+  /** What cannot work on this host. @default none */
+  readonly warnings?: readonly string[]
+}
+
 // npx puts the commands of a directory's packages first in the PATH, so the tools there run on this Node.js.
 const LOCAL_NODE_VERSION = '24.21.0'
 
@@ -43,18 +54,33 @@ export function nameFunction({ files, flag }: ProjectConfig, kind: DeploymentKin
   return nameDeployment(origin, kind === 'scheduled' ? '-controller' : '')
 }
 
-/** The config of the project. If it has none, a starter config with this registry and a new token, which appears only in the notes. */
-export function configOrStarter({ raw, file }: ProjectConfig, registry: object): { raw: RawConfig; notes: string[] } {
-  if (raw !== undefined) return { raw, notes: [`The config is copied from ${file}.`] }
+/**
+ * The config of the project, or else one with a registry, and with what a host needs beyond `rollcall serve`. A
+ * registry without a store gets the options in `store`. A config without `auth` gets a new token, which appears only in
+ * the notes.
+ */
+export function configForHost({ raw: given, file }: ProjectConfig, store: object): { raw: RawConfig; notes: string[] } {
+  const raw = structuredClone(given) ?? { topologies: { web: { sources: [{ registry: store }] } } }
+  const notes = [given === undefined ? 'Nodes register in the "web" topology.' : `The config comes from ${file}.`]
+  const registries = Object.values(fieldsOf(raw['topologies']))
+    .flatMap((topology) => fieldsOf(topology)['sources'])
+    .map(fieldsOf)
+    .filter((source) => typeof source['registry'] === 'object')
+  for (const source of registries) {
+    const options = fieldsOf(source['registry'])
+    if ('store' in options || 'file' in options) continue
+    source['registry'] = { ...store, ...options }
+    notes.push(`The registry gets this host's store: ${toFlowYaml(source['registry'])}.`)
+  }
+  if (raw['auth'] !== undefined) return { raw, notes }
   const token = randomBytes(32).toString('base64url')
   const sha256 = createHash('sha256').update(token).digest('hex')
+  const verbs = ['read', 'plan', ...(registries.length > 0 ? ['register'] : [])]
   return {
-    raw: {
-      topologies: { web: { sources: [{ registry }] } },
-      auth: [{ name: 'agents', sha256, verbs: ['read', 'plan', 'register'] }],
-    },
+    raw: { ...raw, auth: [{ name: 'agents', sha256, verbs }] },
     notes: [
-      'Nodes register in the "web" topology with this token. Save it now: the config contains only its hash.',
+      ...notes,
+      'This is the token for the nodes. Save it now: the config contains only its hash.',
       `  export ROLLCALL_TOKEN=${token}`,
     ],
   }
@@ -79,7 +105,7 @@ export function packageDirectory(
   name: string,
   { packages, files, notes, next }: FunctionDirectory,
   { archive, runsTypeScript }: Installation,
-): InitOutput {
+): HostOutput {
   const dependencies = { rollcall: `file:${archive.file}`, ...packages }
   const needs = runsTypeScript
     ? { engines: { node: '>=22.18' }, dependencies }
@@ -96,7 +122,7 @@ export function packageDirectory(
     notes: runsTypeScript ? notes : [...notes, nodeNote],
     next: [`cd ${name}`, 'npm install', ...next],
   }
-  return withArchive(first, name, archive)
+  return { ...withArchive(first, name, archive), directory: name }
 }
 
 /** The text of a JSON file. */

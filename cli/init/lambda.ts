@@ -2,9 +2,10 @@
 import { stringify } from 'yaml'
 import { OWN_TABLE, readDeployment, readScheduled } from '../deploy/lambda.ts'
 import { functionPart, type RawConfig } from '../deploy/function-config.ts'
-import { CONFIG, type InitOutput } from './output.ts'
+import { CONFIG } from './output.ts'
 import {
-  configOrStarter,
+  configForHost,
+  type HostOutput,
   type ProjectConfig,
   type Installation,
   jsonText,
@@ -17,7 +18,7 @@ import { TEMPLATES } from './templates.ts'
 const DIRECTORY = 'rollcall-lambda'
 const SCHEDULED_NOTES = [
   'This is a scheduled controller, because the config has mode: controller and no auth.',
-  'For a discovery function instead, add the auth entry that rollcall token prints, and a basename to each source that lists addresses.',
+  'For a discovery function instead, pass --source. Or add the auth entry that rollcall token prints, and a basename to each source that lists addresses.',
   'Lambda runs this controller once a minute. Add the IDs of its subnets and security groups to cdk.json.',
   'They must allow access to the nodes, and to Parameter Store through NAT or a VPC endpoint.',
 ]
@@ -26,14 +27,17 @@ const SCHEDULED_NOTES = [
  * Generates the directory for `cdk deploy`. A controller config without `auth` gets a schedule, and any other config a function URL. Throws `config`
  * if it cannot work on Lambda.
  */
-export function lambdaFiles(given: ProjectConfig, installation: Installation): InitOutput {
-  const { raw, notes } = configOrStarter(given, { store: 'dynamodb', table: OWN_TABLE })
-  const { mode } = (raw['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
-  const isScheduled = mode === 'controller' && raw['auth'] === undefined
+export function lambdaFiles(given: ProjectConfig, installation: Installation): HostOutput {
+  const { raw: written = {}, file } = given
+  const { mode } = (written['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
+  const isScheduled = mode === 'controller' && written['auth'] === undefined
+  const { raw, notes } = isScheduled
+    ? { raw: written, notes: [`The config comes from ${file}.`] }
+    : configForHost(given, { store: 'dynamodb', table: OWN_TABLE })
   const deployed = withoutLiteralSecrets(isScheduled ? { ...raw, agent: undefined } : functionPart(raw), given)
   const read = isScheduled ? readScheduled : readDeployment
-  const { config, variables } = read(stringify(deployed.raw), { file: given.file, env: deployed.env })
-  const { cdk, stack, stackPackages } = TEMPLATES
+  const { config, variables, warnings = [] } = read(stringify(deployed.raw), { file, env: deployed.env })
+  const { cdk, functionStack, scheduledStack, stackPackages } = TEMPLATES
   const { name, notes: nameNotes } = nameFunction(given, isScheduled ? 'scheduled' : 'lambda')
   const context = { ...cdk.context, config: CONFIG, name, ...(isScheduled && { subnets: [], securityGroups: [] }) }
   const directory = {
@@ -42,7 +46,7 @@ export function lambdaFiles(given: ProjectConfig, installation: Installation): I
       [CONFIG]: stringify(JSON.parse(config), { lineWidth: 0 }),
       'cdk.json': jsonText({ ...cdk, context }),
       '.gitignore': 'node_modules\ndist\n',
-      ...stack,
+      ...(isScheduled ? scheduledStack : functionStack),
     },
     notes: [
       ...notes,
@@ -60,5 +64,9 @@ export function lambdaFiles(given: ProjectConfig, installation: Installation): I
       'npx cdk deploy',
     ],
   }
-  return packageDirectory(DIRECTORY, directory, installation)
+  return {
+    ...packageDirectory(DIRECTORY, directory, installation),
+    warnings,
+    ...(!isScheduled && { served: deployed.raw }),
+  }
 }

@@ -10,6 +10,8 @@ export interface InitOutput {
   readonly files: Readonly<Record<string, string>>
   /** The tarball of the package, by its path, if the files install it. */
   readonly archives?: Readonly<Record<string, Uint8Array>>
+  /** The files of each copied library, by its directory. `init` reports only the directory. */
+  readonly libraries?: Readonly<Record<string, Readonly<Record<string, string>>>>
   /** What was found, and what the user has to know. */
   readonly notes: readonly string[]
   /** The next commands. */

@@ -23,7 +23,7 @@ import type { PackageArchive } from './package-archive.ts'
 export type InitPlatform = 'kubernetes' | 'fly' | 'compose' | 'local'
 
 /** Where `init` runs. */
-interface InitContext {
+export interface InitContext {
   readonly directory: string
   readonly env: NodeJS.ProcessEnv
   /** The value of `--app`. */

@@ -8,6 +8,8 @@ const ENTRIES: Readonly<Record<string, string>> = {
   'functions/lambda-host.ts': 'rollcall/functions/lambda',
 }
 const ROOT = new URL('../../', import.meta.url)
+const CLIENT = 'clients/erlang/rollcall'
+const CLIENT_README = 'clients/erlang/README.md'
 
 function read(path: string): string {
   return readFileSync(new URL(path, ROOT), 'utf8')
@@ -23,14 +25,41 @@ function withEntries(path: string): string {
 
 const { devDependencies, peerDependencies } = JSON.parse(read('package.json'))
 const bundled = [...Object.keys(peerDependencies), 'esbuild'].map((name) => [name, devDependencies[name]])
-// Only tests use template.ts.
-const stack = readdirSync(new URL('infra/aws/', ROOT)).filter((name) => name.endsWith('.ts') && name !== 'template.ts')
+
+/** The CDK app with `app` as its app.ts, and every file that it imports or bundles. */
+function stackFrom(app: string): Record<string, string> {
+  const files: Record<string, string> = {}
+  const names = new Set([app])
+  for (const name of names) {
+    const text = withEntries(`infra/aws/${name}`)
+    files[name === app ? 'app.ts' : name] = text
+    for (const [, used = ''] of text.matchAll(/'(?:\.\/)?([\w-]+\.ts)'/g)) names.add(used)
+  }
+  return files
+}
+
+/** The Erlang client as a package for Mix, rebar3 and Gleam. */
+function clientFiles(): Record<string, string> {
+  const sources = readdirSync(new URL(`${CLIENT}/src/`, ROOT)).filter((name) => /\.(erl|app\.src)$/.test(name))
+  const paths = ['mix.exs', 'rebar.config', 'gleam.toml', ...sources.map((name) => `src/${name}`)]
+  return { LICENSE: read('LICENSE'), ...Object.fromEntries(paths.map((path) => [path, read(`${CLIENT}/${path}`)])) }
+}
+
+/** The module that makes the client a child of a Gleam supervisor. */
+function gleamModule(): string {
+  const [, module] = /^```gleam\n(import envoy\n.*?)^```/ms.exec(read(CLIENT_README)) ?? []
+  if (module === undefined) throw new Error(`${CLIENT_README} has no Gleam module that begins with "import envoy".`)
+  return module
+}
 
 /** The repository's deployment files, adapted to import the installed package. The build replaces this module with the contents: see `scripts/bundling.ts`. */
 export const TEMPLATES = {
   wrangler: read('wrangler.toml'),
   cdk: JSON.parse(read('infra/aws/cdk.json')) as { context: object },
-  stack: Object.fromEntries(stack.map((name) => [name, withEntries(`infra/aws/${name}`)])),
+  functionStack: stackFrom('function-app.ts'),
+  scheduledStack: stackFrom('app.ts'),
+  client: clientFiles(),
+  gleamModule: gleamModule(),
   stackPackages: {
     ...Object.fromEntries(bundled),
     ...JSON.parse(read('infra/aws/package.json')).devDependencies,

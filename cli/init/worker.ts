@@ -1,9 +1,9 @@
 // `rollcall init worker`: a wrangler project that deploys the discovery function to Cloudflare Workers.
 import { functionPart, variablesOf } from '../deploy/function-config.ts'
 import { checkWorker, MAX_VARIABLE_BYTES } from '../deploy/worker.ts'
-import type { InitOutput } from './output.ts'
 import {
-  configOrStarter,
+  configForHost,
+  type HostOutput,
   type ProjectConfig,
   type Installation,
   jsonText,
@@ -44,8 +44,8 @@ try {
 `
 
 /** Generates the directory for `wrangler deploy`. Throws `config` if the config cannot work on a Worker. */
-export function workerFiles(given: ProjectConfig, installation: Installation): InitOutput {
-  const { raw, notes } = configOrStarter(given, { store: 'durable-object' })
+export function workerFiles(given: ProjectConfig, installation: Installation): HostOutput {
+  const { raw, notes } = configForHost(given, { store: 'durable-object' })
   const deployed = withoutLiteralSecrets(functionPart(raw), given)
   const config = variableText(deployed.raw)
   const required = variablesOf(config)
@@ -88,7 +88,7 @@ watch_dir = "worker.js"
       `npx wrangler deploy${required.length > 0 ? ' --secrets-file .dev.vars' : ''}`,
     ],
   }
-  return packageDirectory(DIRECTORY, directory, installation)
+  return { ...packageDirectory(DIRECTORY, directory, installation), served: deployed.raw }
 }
 
 /** The config as JSON, indented if a variable has room for that. An apostrophe is escaped, because three of them end a string in TOML. */

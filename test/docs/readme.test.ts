@@ -33,10 +33,8 @@ describe("with the README's config", () => {
   })
 
   it('init worker says in one line all that is missing, and then writes the Worker', () => {
-    const message = /^.*auth entry that rollcall token prints, and basename: app .* dns source.*$/
-    assert.throws(() => init(workerFiles, CONFIG), { code: 'config', message })
-    assert.throws(() => init(workerFiles, WITH_BASENAME), { code: 'config', message: /^(?!.*basename).*auth entry/ })
-    assert.match(init(workerFiles, WITH_BOTH).files['rollcall-worker/wrangler.toml'], /app\.internal/)
+    assert.throws(() => init(workerFiles, CONFIG), { code: 'config', message: /^.*source dns.*basename: app.*$/ })
+    assert.match(init(workerFiles, WITH_BASENAME).files['rollcall-worker/wrangler.toml'], /app\.internal/)
   })
 
   it('init lambda writes a scheduled controller, and says in one line how to get a discovery function', () => {

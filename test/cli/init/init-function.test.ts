@@ -78,9 +78,8 @@ for (const [host, filesOf] of Object.entries({ worker: workerFiles, lambda: lamb
 
     it('refuses a config with which the function could not run', () => {
       for (const [config, message] of [
-        [given(STATIC, ''), /missing section auth.*rollcall token/],
         [given('dns: { query: app.internal }'), /basename/],
-        [given('registry: {}'), /\bmemory\b/],
+        [given('registry: { store: memory }'), /\bmemory\b/],
         [given('kubernetes: { service: app }'), /kubernetes/],
         [given(manyNodes(400)), /at most \d+ bytes/],
       ] as const) {
@@ -95,6 +94,25 @@ it('the Lambda stack still deploys a literal secret, and warns about it', () => 
   const { warnings = [] } = readDeployment(JSON.stringify(raw), origin)
   assert.match(warnings.join(), /headers\.X-Api-Key: .*plain text/)
   assert.doesNotMatch(warnings.join(), /hunter2/)
+})
+
+it('both deployment checks warn about a registry that no token may register with', () => {
+  const auth = `auth: [{ name: nodes, sha256: ${'a1'.repeat(32)} }]`
+  const configWith = (store) => JSON.stringify(given(`registry: { store: ${store} }`, auth).raw)
+  const warnings = [...readDeployment(configWith('dynamodb, table: leases'), origin).warnings]
+  const worker = {
+    vars: { ROLLCALL_CONFIG: configWith('durable-object') },
+    durable_objects: { bindings: [{ name: 'REGISTRY' }] },
+  }
+  checkWorker(worker, origin, (message) => warnings.push(message))
+  assert.match(warnings.join('\n'), /^.*no token may register.*\n.*no token may register.*$/)
+})
+
+it("a function's directory has no files of the scheduled controller", () => {
+  const scheduledFiles = (config) =>
+    Object.keys(lambdaFiles(config).files).filter((path) => /schedule|network/.test(path))
+  assert.deepEqual(scheduledFiles(given(STATIC)), [])
+  assert.equal(scheduledFiles(given(STATIC, CONTROLLER)).length, 3)
 })
 
 describe('the directory for a Worker', () => {
@@ -137,6 +155,13 @@ describe('the directory for a Worker', () => {
     assert.throws(
       () => check(source, { secrets }, { NODES: 'a' }),
       ({ message }: Error) => !message.includes('export'),
+    )
+  })
+
+  it('stores its log', () => {
+    assert.match(
+      workerFiles(given(STATIC)).files['rollcall-worker/wrangler.toml'],
+      /^\[observability\]\nenabled = true$/m,
     )
   })
 

@@ -1,0 +1,146 @@
+// The steps from a deployed discovery function to connected nodes: a copy of the Erlang client, the lines that start
+// it, and the names that the nodes need. The lines read the URL and the token at run time, so that one release can run
+// in every environment.
+import { fieldsOf } from '../../agent/config/yaml.ts'
+import type { RawConfig } from '../deploy/function-config.ts'
+import { cookieNotes, namingNotes } from './node-notes.ts'
+import type { InitOutput } from './output.ts'
+import type { BeamProject } from './project/project.ts'
+import type { ReleaseSettings } from './project/release.ts'
+import { section } from './report.ts'
+import { TEMPLATES } from './templates.ts'
+
+/** The function, and the app that calls it. */
+interface ClientContext {
+  readonly directory: string
+  readonly served: RawConfig
+  readonly project: BeamProject
+  readonly release: ReleaseSettings
+}
+
+/** The values in the client's lines. */
+interface ClientSettings {
+  readonly directory: string
+  /** The client's directory, relative to the app. */
+  readonly path: string
+  /** A string literal. */
+  readonly topology: string
+  readonly registers: boolean
+}
+
+const OWN_ADDRESS = "$(hostname -i | grep -oE '[0-9]+([.][0-9]+){3}' | head -n1)"
+const POSITION = 'before every child that needs the cluster'
+const LINES = { elixir: elixirLines, erlang: erlangLines, gleam: gleamLines }
+
+/** The files, notes and commands that connect the nodes of the function's first topology. */
+export function clientSteps({ directory, served, project, release }: ClientContext): InitOutput {
+  const [[topology, options] = ['', {}], ...others] = Object.entries(fieldsOf(served['topologies']))
+  const sources = [fieldsOf(options)['sources']].flat().map(fieldsOf)
+  const client = `${directory}/client`
+  const settings: ClientSettings = {
+    directory,
+    path: project.directory === '' ? client : `../${client}`,
+    topology: JSON.stringify(topology),
+    registers: sources.some((source) => 'registry' in source),
+  }
+  const { language, dockerfiles, clusterings } = project
+  const checks = [
+    'The nodes must reach each other on port 4369 and on their distribution ports: docs/reference/network.md.',
+    language === undefined && 'No project was found here. For Erlang and Gleam, see clients/erlang/README.md.',
+    others.length > 0 && `These lines are for the topology ${settings.topology}. Each node joins one topology.`,
+    dockerfiles.length > 0 && `A Dockerfile must copy ${client} before it fetches the dependencies.`,
+    clusterings.length > 0 && 'Remove the old clustering library once the nodes connect: docs/guides/migrating.md.',
+    sources.some(usesPublicDns) && 'On this host, the dns source resolves only public names.',
+    ...cookieNotes(release),
+  ].filter((line) => line !== false)
+  return {
+    files: language === 'gleam' ? { [`${directory}/cluster.gleam`]: gleamModule(settings) } : {},
+    libraries: { [client]: TEMPLATES.client },
+    notes: [
+      ...LINES[language ?? 'elixir'](settings),
+      ...nameNotes(sources, project, release),
+      ...section('Check:', checks),
+    ],
+    next: [
+      '# Set ROLLCALL_URL to the printed URL. Start the nodes with it, ROLLCALL_TOKEN and one RELEASE_COOKIE.',
+      '# Set these at run time, with other values for each environment: do not build them into the release.',
+      'npx rollcall status --url "$ROLLCALL_URL"',
+    ],
+  }
+}
+
+function usesPublicDns(source: RawConfig): boolean {
+  return 'dns' in source && !('server' in fieldsOf(source['dns']))
+}
+
+function elixirLines({ path, topology, registers }: ClientSettings): string[] {
+  return [
+    ...section('In mix.exs, add the dependency:', [`{:rollcall, path: "${path}"}`]),
+    ...section(`In application.ex, add this child ${POSITION}:`, [
+      '{:rollcall,',
+      ' url: System.get_env("ROLLCALL_URL"),',
+      ' token: fn -> System.get_env("ROLLCALL_TOKEN") end,',
+      ...(registers ? [' register: true,'] : []),
+      ` topology: ${topology.replaceAll('#', '\\#')}}`,
+    ]),
+  ]
+}
+
+function erlangLines({ path, topology, registers }: ClientSettings): string[] {
+  return [
+    ...section("In rebar.config, add the client's directory:", [
+      `{project_app_dirs, ["apps/*", "lib/*", ".", "${path}"]}.`,
+    ]),
+    'In your .app.src, add rollcall to applications.',
+    ...section(`In your supervisor, add this child ${POSITION}:`, [
+      'rollcall:child_spec(#{',
+      '    url => os:getenv("ROLLCALL_URL", ""),',
+      '    token => fun() -> os:getenv("ROLLCALL_TOKEN", "") end,',
+      ...(registers ? ['    register => true,'] : []),
+      `    topology => ${topology}`,
+      '})',
+    ]),
+  ]
+}
+
+function gleamLines({ directory, path }: ClientSettings): string[] {
+  return [
+    ...section('In gleam.toml, add the dependency:', [`rollcall = { path = "${path}" }`]),
+    ...section(`Move ${directory}/cluster.gleam to src/, and add what it imports:`, [
+      'gleam add gleam_otp@1 gleam_erlang@1 envoy@1',
+    ]),
+    ...section(`In your supervisor, import cluster, and add this child ${POSITION}:`, [
+      '|> supervisor.add(cluster.supervised())',
+    ]),
+  ]
+}
+
+function gleamModule({ topology, registers }: ClientSettings): string {
+  return TEMPLATES.gleamModule
+    .replace('Register(True)', `Register(${registers ? 'True' : 'False'})`)
+    .replace('Topology("web")', () => `Topology(${topology})`)
+}
+
+/** A function cannot ask the nodes for their names, so these must be the ones that its sources build or list. */
+function nameNotes(sources: readonly RawConfig[], project: BeamProject, release: ReleaseSettings): string[] {
+  const [basename] = sources
+    .flatMap((source) => Object.values(source))
+    .map((options) => fieldsOf(options)['basename'])
+    .filter((each) => typeof each === 'string')
+  if (basename === undefined && !sources.some((source) => 'registry' in source)) {
+    return ['Each node needs the name that the source lists for it.']
+  }
+  const rule =
+    basename === undefined
+      ? 'Each node needs its own name, with a host that the others can reach.'
+      : `Each node must be named ${basename}@<the host that the source lists>.`
+  if (release.node !== undefined) return [`${rule} Compare that with the name in this project: ${release.node}`]
+  // The basename may be a variable of the function, or other text that a script would evaluate.
+  if (/[^\w-]/.test(basename ?? '')) return [rule]
+  const startedBy = release.startedBy ?? 'mix'
+  // vm.args.src can read a variable, but cannot run a command.
+  const [host, where] =
+    startedBy === 'relx' ? ['${NODE_IP}', 'the address in NODE_IP'] : [OWN_ADDRESS, "the machine's IPv4 address"]
+  const node = `${basename ?? project.release ?? 'app'}@${host}`
+  return [`${rule} These lines use ${where}.`, ...namingNotes({ kind: 'name', node }, { ...release, startedBy })]
+}

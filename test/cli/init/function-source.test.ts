@@ -1,0 +1,165 @@
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
+import { describe, it } from 'node:test'
+import { parse } from 'yaml'
+import { generateFunctionFiles } from '../../../cli/init/function.ts'
+import { blocks, readDocument } from '../../support/documents.ts'
+import { directoryWith } from '../set-up.ts'
+import { ARCHIVE } from './projects.ts'
+
+const MIX = { 'mix.exs': 'def project, do: [app: :my_shop]' }
+const DNS = 'dns: { query: nodes.example.com }'
+const REGISTRY = { 'rollcall.yaml': blocks(await readDocument('docs/guides/function.md'), 'yaml')[0] }
+
+async function init(t, project, { host = 'lambda', ...options } = {}) {
+  const directory = await directoryWith(t, project)
+  const file = join(directory, 'rollcall.yaml')
+  const context = { directory, file, env: {}, pack: async () => ARCHIVE, ...options }
+  const { files, notes, next } = await generateFunctionFiles(host, context)
+  const config = parse(files['rollcall-lambda/rollcall.yaml'] ?? files['rollcall-worker/wrangler.toml'].split("'''")[1])
+  return { files, config, sources: config.topologies.web?.sources, output: [...notes, ...next].join('\n') }
+}
+
+function projectWith(strategy, options) {
+  const config = `config :libcluster, topologies: [main: [strategy: ${strategy}, config: [${options}]]]`
+  return { ...MIX, ...REGISTRY, 'config/runtime.exs': config }
+}
+
+/** The options of the command that init suggests, as a shell reads them. */
+function suggestedIn(output) {
+  const [, words] = /^ {2}rollcall init (.*)/m.exec(output) ?? assert.fail(output)
+  const [host, , flag, , source] = execFileSync('sh', ['-c', `printf '%s\\n' ${words}`], { encoding: 'utf8' }).split(
+    '\n',
+  )
+  return { host, flag, sources: [source] }
+}
+
+describe('init with --source', () => {
+  it('takes a source in each form that a config has it in', async (t) => {
+    for (const text of [
+      DNS,
+      `      - ${DNS} # copied\r\n`,
+      `{ ${DNS} }`,
+      'dns:\n  query: nodes.example.com',
+      '{"dns":{"query":"nodes.example.com"}}',
+    ]) {
+      const { sources } = await init(t, MIX, { sources: [text] })
+      assert.deepEqual(sources, [{ dns: { query: 'nodes.example.com', basename: 'my_shop' } }], text)
+    }
+  })
+
+  it('uses --app as the basename only of a source that needs one and has none', async (t) => {
+    const texts = [
+      DNS,
+      'ec2: { basename: own }',
+      'static: { nodes: [a@h] }',
+      'http: { url: "https://h.test", node: "{name}" }',
+    ]
+    const { sources } = await init(t, MIX, { sources: texts, flag: 'shop' })
+    const basenames = sources.map((source) => Object.values(source)[0].basename)
+    assert.deepEqual(basenames, ['shop', 'own', undefined, undefined])
+  })
+
+  it('says that it does not use the config file, and gives no scope that the source does not need', async (t) => {
+    const { config, output } = await init(t, { ...MIX, ...REGISTRY }, { sources: [DNS] })
+    assert.match(output, /rollcall\.yaml is not used/)
+    assert.deepEqual(config.auth[0].verbs, ['read', 'plan'])
+    assert.doesNotMatch(output, /register/)
+  })
+
+  it('names the cause if it cannot use the source, and quotes no value', async (t) => {
+    for (const [text, message] of [
+      ['', /expected one source/],
+      ['http:{url:hunter2}', /^(?!.*hunter2).*space after each colon/],
+      [`[{ ${DNS} }, { ${DNS} }]`, /expected one source/],
+      ['dns: { query: a', /--source, line 1, column 16/],
+      ['dns: { query: a, basename: a, typse: [A] }', /unknown key typse/],
+      ['ec2: {}', /Use init lambda/],
+      ['constructor: {}', /Its sources are static, dns, http, registry\./],
+      [DNS, /needs a basename.*--app/],
+    ]) {
+      await assert.rejects(init(t, {}, { host: 'worker', sources: [text] }), message, text)
+    }
+  })
+
+  it('warns about a shell variable that the quotes kept from being expanded', async (t) => {
+    const { output } = await init(t, MIX, { sources: ['ec2: { tags: { app: $APP } }'] })
+    assert.match(output, /tags\.app: .*used literally/)
+  })
+})
+
+describe('init without --source', () => {
+  it('prints a command that lists the nodes of libcluster_ec2, on the host that can', async (t) => {
+    const project = projectWith('ClusterEC2.Strategy.Tags', `ec2_tagname: "app", ec2_tagvalue: "Bob's shop"`)
+    for (const host of ['lambda', 'worker']) {
+      const { sources, output } = await init(t, project, { host })
+      assert.deepEqual(sources.flatMap(Object.keys), ['registry'])
+      const again = await init(t, project, suggestedIn(output))
+      assert.deepEqual(again.sources, [{ ec2: { tags: { app: "Bob's shop" }, basename: 'app' } }])
+    }
+  })
+
+  it("asks for a value that only the app's instance or environment has", async (t) => {
+    for (const value of ['', ', ec2_tagvalue: System.get_env("STAGE")']) {
+      const project = projectWith('ClusterEC2.Strategy.Tags', `ec2_tagname: "app"${value}`)
+      const { output } = await init(t, project)
+      await assert.rejects(init(t, project, suggestedIn(output)), /Replace <fill in/)
+    }
+  })
+
+  it('names a strategy that a function cannot replace', async (t) => {
+    const { output } = await init(t, projectWith('Cluster.Strategy.Gossip', ''))
+    assert.match(output, /Gossip.*has no gossip source/)
+  })
+
+  it('completes the config of "Try it locally" for each host', async (t) => {
+    for (const [host, store] of Object.entries({ lambda: 'dynamodb', worker: 'durable-object' })) {
+      const { config, sources, output } = await init(t, REGISTRY, { host })
+      assert.equal(sources[0].registry.store, store)
+      assert.deepEqual(config.auth[0].verbs, ['read', 'plan', 'register'])
+      assert.doesNotMatch(output, /Warnings/)
+    }
+  })
+
+  it('keeps the tokens of a config, and warns once if none may register', async (t) => {
+    const auth = [{ name: 'nodes', sha256: 'a1'.repeat(32) }]
+    const project = { 'rollcall.yaml': `${REGISTRY['rollcall.yaml']}auth: ${JSON.stringify(auth)}` }
+    for (const host of ['lambda', 'worker']) {
+      const { config, output } = await init(t, project, { host })
+      assert.deepEqual(config.auth, auth)
+      assert.equal(output.match(/no token may register/g).length, 1)
+    }
+  })
+})
+
+describe("the client's lines", () => {
+  const LANGUAGES = [
+    [MIX, /\{:rollcall, path: "rollcall-lambda\/client"\}/],
+    [{ 'rebar.config': '{relx, [{release, {shop, "1"}, [shop]}]}.' }, /rollcall:child_spec/],
+    [{ 'gleam.toml': 'name = "shop"' }, /cluster\.supervised/],
+  ]
+
+  it("are in the project's language, and the same for every environment", async (t) => {
+    for (const [project, pattern] of LANGUAGES) {
+      const linesFor = async (flag) =>
+        (await init(t, { ...project, ...REGISTRY }, { flag })).output.split('\n\n').at(-1)
+      const lines = await linesFor('shop')
+      assert.match(lines, pattern)
+      assert.match(lines, /rollcall status --url "\$ROLLCALL_URL"$/)
+      assert.equal(await linesFor('shop-staging'), lines)
+    }
+  })
+
+  it("have the config's topology, and register only with a registry", async (t) => {
+    const config = { 'rollcall.yaml': 'topologies: { "a#{b}": { sources: [{ static: { nodes: [a@h] } }] } }' }
+    const { files } = await init(t, { ...config, 'gleam.toml': 'name = "shop"' })
+    assert.match(files['rollcall-lambda/cluster.gleam'], /Topology\("a#\{b\}"\),\s+Register\(False\)/)
+    assert.ok((await init(t, { ...config, ...MIX })).output.includes('topology: "a\\#{b}"}'))
+  })
+
+  it('put no text into a script that a shell would evaluate', async (t) => {
+    const { output } = await init(t, MIX, { sources: ['dns: { query: a.test, basename: "a$(id)" }'] })
+    assert.doesNotMatch(output, /RELEASE_NODE/)
+  })
+})
