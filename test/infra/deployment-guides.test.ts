@@ -58,7 +58,7 @@ describe('the deployment guides', () => {
     for (const [page, title] of DEPLOYMENTS) {
       const lines = commands(page, title)
       assert.ok(lines.length <= 6, `${page}, ${title}: ${lines.length}`)
-      assert.match(lines.at(-1) ?? '', /^curl /, `${page}, ${title}`)
+      assert.match(lines.at(-1) ?? '', /^(curl|npx rollcall status) /, `${page}, ${title}`)
       assert.ok(
         lines.some((line) => /rollcall (?:-- )?(?:token$|init )/.test(line)),
         `${page}, ${title}`,
@@ -118,7 +118,7 @@ describe('the costs', () => {
   })
 })
 
-test("ExecStart of the systemd unit starts the function, and each guide's check gets the members with a new token", {
+test('ExecStart of the systemd unit starts the function, and each check with curl gets the members with a new token', {
   skip: missingPrograms('curl'),
 }, async (t) => {
   const cwd = await directoryWith(t)
@@ -136,6 +136,8 @@ test("ExecStart of the systemd unit starts the function, and each guide's check 
 
   for (const [page, title] of DEPLOYMENTS) {
     const command = (commands(page, title).at(-1) ?? '').replace('http://127.0.0.1:8787', served)
+    // test/package/first-deploy.world.test.ts runs the checks that need connected nodes.
+    if (!command.startsWith('curl')) continue
     // Lambda's URL ends with a slash, a Worker's URL does not.
     for (const url of [served, `${served}/`]) {
       const env = { PATH: process.env.PATH, ROLLCALL_TOKEN: token, URL: url }

@@ -55,8 +55,8 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     await writeFile(join(cwd, 'rollcall.yaml'), blocks(page, 'yaml')[0].replace(PLACEHOLDER, sha256))
     const deployGuide = await readFile(join(root, 'docs/guides/function-deploy.md'), 'utf8')
     const commands = blocks(deployGuide, 'sh').find((text) => text.includes('init worker'))
-    const [check] = /^curl .*/m.exec(commands)
-    const local = commands.replace(/^(npx wrangler|curl) .*/gm, '').replace('npx rollcall', rollcall)
+    const [check] = /^npx rollcall status .*/m.exec(commands)
+    const local = commands.replace(/^npx (wrangler|rollcall status) .*/gm, '').replace('npx rollcall', rollcall)
     await run(['env', 'npm_config_prefer_offline=true', 'sh', '-ec', local], { cwd, bin })
     // wrangler runs the check in the current directory.
     const before = process.cwd()
@@ -117,11 +117,11 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     const startedAt = Date.now()
     for (const round of [0, 1]) await runRound(round, machines)
     await meshOf(peers)
-    const listed = await run(['env', `ROLLCALL_TOKEN=${token}`, `URL=${url}`, 'sh', '-c', check], {
+    const listed = await run(['env', `ROLLCALL_TOKEN=${token}`, `ROLLCALL_URL=${url}`, 'sh', '-c', check], {
       cwd: directory,
       bin,
     })
-    assert.equal(JSON.parse(listed).members.length, 4)
+    assert.equal(listed.match(/^ {2}connected /gm).length, 4, listed)
 
     for (const { peer } of staying) await peer.evaluate(COUNT_NODEDOWN)
     for (let round = 2; round <= 6; round++) await runRound(round, staying)

@@ -16,6 +16,7 @@ import { missingPrograms } from '../support/programs.ts'
 import { isFull, itInFullRun } from '../support/suites.ts'
 import { serveAws } from '../support/aws-server.ts'
 import { hosts } from '../lab/runtimes/hosts.ts'
+import { synth } from './function-hosts.ts'
 import { installPackage, run } from './installed.ts'
 import { oldestNode, promisedNodes } from './nodes.ts'
 
@@ -134,16 +135,6 @@ for (const node of users)
       worker = await init('worker', configOf({ registry: { store: 'durable-object' } }))
     })
 
-    /** Runs `cdk synth`. Returns the bundle and the variables of the function in the template. */
-    async function synth(cwd: string, stack: string, ...options: string[]) {
-      await run(['npx', 'cdk', 'synth', '--quiet', ...options], { cwd, bin })
-      const out = join(cwd, 'dist/cdk.out')
-      const { Resources } = JSON.parse(await readFile(join(out, `${stack}.template.json`), 'utf8'))
-      const id = Object.keys(Resources).find((each) => Resources[each].Type === 'AWS::Lambda::Function') ?? ''
-      const asset = (await readdir(out)).find((name) => name.startsWith('asset.')) ?? ''
-      return { code: join(out, asset), variables: Resources[id].Properties.Environment.Variables }
-    }
-
     it('make a controller that connects nodes from AWS Lambda, with the cookie in Parameter Store', {
       skip: missingLambda() || missingPrograms('erl', 'epmd'),
     }, async (t) => {
@@ -158,7 +149,11 @@ for (const node of users)
       const config = `distribution: { beam: { mode: controller, cookie: "\${RELEASE_COOKIE}", epmd: { port: ${epmd.port} } } }
 topologies: { web: { sources: [{ static: { nodes: [a@127.0.0.1, b@127.0.0.1] } }] } }`
       const network = ['-c', 'subnets=subnet-0a1b2c3d', '-c', 'securityGroups=sg-0a1b2c3d']
-      const { code, variables } = await synth(await init('lambda', config), 'rollcall-controller', ...network)
+      const { code, variables } = await synth(
+        { cwd: await init('lambda', config), bin },
+        'rollcall-controller',
+        ...network,
+      )
       for (const chunk of await readdir(join(code, 'chunks'))) {
         const text = await readFile(join(code, 'chunks', chunk), 'utf8')
         assert.ok(!text.includes('TerminateInstancesCommand'), `${chunk} has the whole client of EC2`)

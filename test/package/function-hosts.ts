@@ -1,6 +1,6 @@
 // The discovery function of the installed package on each of its hosts, with a registry for the topology `web`.
 import assert from 'node:assert/strict'
-import { mkdtemp, readFile, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { getRequestListener } from '@hono/node-server'
@@ -10,7 +10,7 @@ import { startHandler } from '../peers/aws/lambda.ts'
 import { startMoto } from '../peers/aws/moto.ts'
 import { startCli } from '../support/cli-process.ts'
 import { serveLoopback } from '../support/loopback.ts'
-import { type Installed, run } from './installed.ts'
+import { type Installed, run, type RunOptions } from './installed.ts'
 
 // wrangler reads these variables when it is loaded. They keep the tests off the network.
 Object.assign(process.env, { CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND_METRICS: 'false' })
@@ -46,6 +46,11 @@ export async function deployServe(t: TestContext, { directory }: Installed): Pro
 /** Runs what `init worker` writes in workerd. */
 export async function deployWorker(t: TestContext, installed: Installed): Promise<Deployed> {
   const { cwd, token } = await init(installed, 'worker')
+  return { url: await startWorker(t, cwd), token }
+}
+
+/** Runs a wrangler project in workerd, and returns its URL. */
+export async function startWorker(t: TestContext, cwd: string): Promise<string> {
   // wrangler runs the project's check in the current directory.
   const before = process.cwd()
   process.chdir(cwd)
@@ -55,7 +60,7 @@ export async function deployWorker(t: TestContext, installed: Installed): Promis
     process.chdir(before)
   })
   const { url } = await harness.listen()
-  return { url: url.origin, token }
+  return url.origin
 }
 
 /** Bundles what `init lambda` writes, and runs it in Lambda's runtime client, with moto as DynamoDB. */
@@ -66,12 +71,22 @@ export async function deployLambda(t: TestContext, installed: Installed): Promis
   const moto = await startMoto()
   t.after(() => moto.kill())
   await createTable(moto.url, TABLE)
-  const lambda = await startHandler(join(cwd, 'dist'), {
+  const url = await startFunctionUrl(t, join(cwd, 'dist'), {
     ...CREDENTIALS,
     AWS_ENDPOINT_URL: moto.url,
     ROLLCALL_CONFIG: JSON.stringify(config),
     ROLLCALL_TABLE: TABLE,
   })
+  return { url, token }
+}
+
+/** Runs a bundle in Lambda's runtime client, and returns a URL that invokes it. */
+export async function startFunctionUrl(
+  t: TestContext,
+  code: string,
+  variables: Record<string, string>,
+): Promise<string> {
+  const lambda = await startHandler(code, variables)
   t.after(lambda.close)
 
   async function invoke(request: Request): Promise<Response> {
@@ -81,7 +96,7 @@ export async function deployLambda(t: TestContext, installed: Installed): Promis
   }
   const listener = getRequestListener(invoke, { overrideGlobalObjects: false })
   const { url } = await serveLoopback(t, (request, response) => void listener(request, response))
-  return { url, token }
+  return url
 }
 
 /** Runs `rollcall init` without a config, and `npm install` in the directory that it writes. */
@@ -92,4 +107,14 @@ async function init({ directory }: Installed, host: string): Promise<{ cwd: stri
   const cwd = join(project, `rollcall-${host}`)
   await run(['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund'], { cwd, bin })
   return { cwd, token }
+}
+
+/** Runs `cdk synth`. Returns the bundle and the variables of the function in the template. */
+export async function synth({ cwd, bin }: RunOptions, stack: string, ...options: string[]) {
+  await run(['npx', 'cdk', 'synth', '--quiet', ...options], { cwd, bin })
+  const out = join(cwd, 'dist/cdk.out')
+  const { Resources } = JSON.parse(await readFile(join(out, `${stack}.template.json`), 'utf8'))
+  const id = Object.keys(Resources).find((each) => Resources[each].Type === 'AWS::Lambda::Function') ?? ''
+  const asset = (await readdir(out)).find((name) => name.startsWith('asset.')) ?? ''
+  return { code: join(out, asset), variables: Resources[id].Properties.Environment.Variables }
 }

@@ -1,0 +1,185 @@
+// From an empty directory and the tarball to three connected Elixir releases, with only the commands and lines that
+// `init` prints. moto, Lambda's runtime client and workerd stand in for the commands that need a cloud account.
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { appendFile, mkdtemp, readFile, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { after, describe, it } from 'node:test'
+import { EC2 } from '@aws-sdk/client-ec2'
+import { ServiceDiscovery } from '@aws-sdk/client-servicediscovery'
+import { createTable, CREDENTIALS } from '../peers/aws/dynamodb-table.ts'
+import { missingLambda } from '../peers/aws/lambda.ts'
+import { startMoto } from '../peers/aws/moto.ts'
+import { startDnsdist, startNamed } from '../peers/dns/named.ts'
+import { startEpmd } from '../peers/erlang/erlang.ts'
+import { lendPort } from '../peers/kubernetes/pod.ts'
+import { blocks, readDocument } from '../support/documents.ts'
+import { createNetwork, missingNamespaces } from '../support/namespaces.ts'
+import { missingPrograms } from '../support/programs.ts'
+import { itInFullRun } from '../support/suites.ts'
+import { until } from '../support/until.ts'
+import { startFunctionUrl, startWorker, synth } from './function-hosts.ts'
+import { installPackage, run } from './installed.ts'
+
+Object.assign(process.env, CREDENTIALS, { AWS_EC2_METADATA_DISABLED: 'true', AWS_ENDPOINT_URL: 'http://127.0.0.1:1' })
+Object.assign(process.env, { npm_config_prefer_offline: 'true', npm_config_audit: 'false' })
+
+// AWS reserves the first addresses of a subnet.
+const ADDRESSES = ['10.77.0.4', '10.77.0.5', '10.77.0.6']
+const NODES = ADDRESSES.map((address) => `shop@${address}`)
+const NEEDS_ACCOUNT = /^npx (cdk|wrangler) /
+const [LOCAL_CONFIG] = blocks(await readDocument('docs/guides/function.md'), 'yaml')
+
+const bin = dirname(process.execPath)
+const installed = await installPackage(bin)
+after(installed.remove)
+
+/** Runs `init` and its next commands, up to the deployment. */
+async function init(host, { source, config }) {
+  const cwd = await mkdtemp(join(installed.directory, '../project-'))
+  if (config !== undefined) await writeFile(join(cwd, 'rollcall.yaml'), config)
+  const args = ['init', host, '--app', 'shop', ...(source === undefined ? [] : ['--source', source])]
+  const printed = await run(['npx', '--yes', '--package', installed.tarball, 'rollcall', ...args], { cwd, bin })
+  const commands = linesBelow(printed, 'next:').filter((line) => !line.startsWith('#'))
+  assert.ok(1 + commands.length <= 6, printed)
+  const check = commands.pop()
+  await run(['sh', '-ec', commands.filter((line) => !NEEDS_ACCOUNT.test(line)).join('\n')], { cwd, bin })
+  return { cwd, directory: join(cwd, `rollcall-${host}`), printed, check }
+}
+
+function linesBelow(printed, heading) {
+  const [, lines] = new RegExp(`^${heading}.*\\n((?: {2}.*\\n)+)`, 'm').exec(printed) ?? assert.fail(printed)
+  return lines.trim().split(/\n +/)
+}
+
+/** Makes a new Mix project with the printed lines, and builds its release. */
+async function buildRelease({ cwd, printed }) {
+  const mix = (...args) => run(['env', 'MIX_ENV=prod', `MIX_HOME=${cwd}`, 'mix', ...args], { cwd, bin })
+  async function insert(path, comment, heading) {
+    const text = await readFile(join(cwd, path), 'utf8')
+    await writeFile(join(cwd, path), text.replace(comment, linesBelow(printed, heading).join('\n')))
+  }
+  await mix('new', '.', '--app', 'shop', '--sup')
+  await mix('release.init')
+  await insert('mix.exs', /# \{:dep_from_hexpm.*/, 'In mix.exs')
+  await insert('lib/shop/application.ex', /# \{Shop.Worker.*/, 'In application.ex')
+  await appendFile(join(cwd, 'rel/env.sh.eex'), linesBelow(printed, 'In rel/env.sh.eex').join('\n'))
+  await mix('release', '--path', 'app')
+}
+
+/** Starts a release on each of three hosts. Each must list the other two, and then the printed check must agree. */
+async function assertNodesConnect(t, project, url) {
+  const { cwd, directory, printed, check } = project
+  await buildRelease(project)
+  const variables = [`ROLLCALL_URL=${url}`, /ROLLCALL_TOKEN=\S+/.exec(printed)[0], 'RELEASE_COOKIE=of-this-test']
+  const network = createNetwork(6)
+  t.after(() => network.remove())
+  const hosts = network.hosts.filter(({ address }) => ADDRESSES.includes(address))
+  const on = ({ enter, address }, command) => {
+    const script = `hostname ${address} && exec app/bin/shop ${command}`
+    return [...variables, 'ERL_FLAGS=+S 1 +sbwt none', ...enter, 'unshare', '--uts', 'sh', '-c', script]
+  }
+  let log = ''
+  for (const host of hosts) {
+    await lendPort(t, host, Number(new URL(url).port))
+    const epmd = await startEpmd({ port: 4369, enter: host.enter })
+    const child = spawn('env', on(host, 'start'), { cwd })
+    const exited = once(child, 'exit')
+    for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (log += chunk))
+    t.after(async () => {
+      child.kill('SIGKILL')
+      await Promise.all([exited, epmd.stop()])
+    })
+  }
+  async function untilAllNamed(what, command, options) {
+    const namesAll = async () => {
+      const output = await run(['env', ...command], options)
+      return NODES.every((node) => output.includes(node))
+    }
+    await until(`${what} to name all nodes`, namesAll, { intervalMs: 2_000, hint: () => log })
+  }
+  for (const host of hosts) {
+    await untilAllNamed(host.address, on(host, "rpc 'IO.inspect([node() | Node.list()])'"), { cwd, bin })
+  }
+  await untilAllNamed(check, [...variables, 'sh', '-c', check], { cwd: directory, bin })
+}
+
+async function deployToLambda(t, input, prepareAccount) {
+  const project = await init('lambda', input)
+  const { code, variables } = await synth({ cwd: project.directory, bin }, 'shop-rollcall')
+  const moto = await startMoto()
+  t.after(() => moto.kill())
+  await prepareAccount(moto.url)
+  const table = variables.ROLLCALL_TABLE && { ROLLCALL_TABLE: 'leases' }
+  const url = await startFunctionUrl(t, code, { ...variables, ...table, ...CREDENTIALS, AWS_ENDPOINT_URL: moto.url })
+  // A function URL ends with a slash.
+  await assertNodesConnect(t, project, `${url}/`)
+}
+
+async function deployToWorkers(t, input) {
+  const project = await init('worker', input)
+  await assertNodesConnect(t, project, await startWorker(t, project.directory))
+}
+
+/** The instance of the other app runs no node, so the check would fail if it were listed. */
+async function launchInstances(endpoint) {
+  const ec2 = new EC2({ endpoint })
+  const { Vpc } = await ec2.createVpc({ CidrBlock: '10.77.0.0/16' })
+  const { Subnet } = await ec2.createSubnet({ VpcId: Vpc.VpcId, CidrBlock: '10.77.0.0/24' })
+  for (const [PrivateIpAddress, Value] of [...ADDRESSES.map((address) => [address, 'shop']), ['10.77.0.9', 'other']]) {
+    await ec2.runInstances({
+      ImageId: 'ami-12c6146b',
+      MinCount: 1,
+      MaxCount: 1,
+      SubnetId: Subnet.SubnetId,
+      PrivateIpAddress,
+      TagSpecifications: [{ ResourceType: 'instance', Tags: [{ Key: 'app', Value }] }],
+    })
+  }
+  ec2.destroy()
+}
+
+async function registerInstances(endpoint) {
+  const cloudMap = new ServiceDiscovery({ endpoint })
+  await cloudMap.createHttpNamespace({ Name: 'prod' })
+  const { Namespaces } = await cloudMap.listNamespaces({})
+  const { Service } = await cloudMap.createService({ Name: 'shop', NamespaceId: Namespaces[0].Id })
+  for (const address of ADDRESSES) {
+    const Attributes = { AWS_INSTANCE_IPV4: address }
+    await cloudMap.registerInstance({ ServiceId: Service.Id, InstanceId: address, Attributes })
+  }
+  cloudMap.destroy()
+}
+
+describe('six commands and the printed lines connect three Elixir releases through a function', {
+  skip:
+    installed.missing ||
+    missingLambda() ||
+    missingPrograms('elixir', 'moto_server', 'named', 'dnsdist') ||
+    missingNamespaces(),
+}, () => {
+  it('on Lambda, with EC2 tags', async (t) => {
+    await deployToLambda(t, { source: 'ec2: { tags: { app: shop } }' }, launchInstances)
+  })
+
+  itInFullRun('on Lambda, with Cloud Map', async (t) => {
+    await deployToLambda(t, { source: 'cloudmap: { namespace: prod, service: shop }' }, registerInstances)
+  })
+
+  itInFullRun('on Lambda, with the registry of "Try it locally"', async (t) => {
+    await deployToLambda(t, { config: LOCAL_CONFIG }, (endpoint) => createTable(endpoint, 'leases'))
+  })
+
+  itInFullRun('on Workers, with DNS', async (t) => {
+    const named = await startNamed({ zones: { test: ADDRESSES.map((address) => `shop A ${address}`) } })
+    t.after(() => named.stop())
+    const dnsdist = await startDnsdist({ backend: named })
+    t.after(() => dnsdist.stop())
+    await deployToWorkers(t, { source: `dns: { query: shop.test, server: "${dnsdist.url}" }` })
+  })
+
+  it('on Workers, with the registry of "Try it locally"', async (t) => {
+    await deployToWorkers(t, { config: LOCAL_CONFIG })
+  })
+})
