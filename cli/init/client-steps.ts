@@ -3,7 +3,7 @@
 // in every environment.
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
-import { cookieNotes, namingNotes } from './node-notes.ts'
+import { namingNotes } from './node-notes.ts'
 import type { InitOutput } from './output.ts'
 import type { BeamProject } from './project/project.ts'
 import type { ReleaseSettings } from './project/release.ts'
@@ -51,7 +51,7 @@ export function clientSteps({ directory, served, project, release }: ClientConte
     dockerfiles.length > 0 && `A Dockerfile must copy ${client} before it fetches the dependencies.`,
     clusterings.length > 0 && 'Remove the old clustering library once the nodes connect: docs/guides/migrating.md.',
     sources.some(usesPublicDns) && 'On this host, the dns source resolves only public names.',
-    ...cookieNotes(release),
+    ...release.cookieFiles.map((file) => `${file} sets the cookie. Each environment needs its own.`),
   ].filter((line) => line !== false)
   return {
     files: language === 'gleam' ? { [`${directory}/cluster.gleam`]: gleamModule(settings) } : {},
@@ -62,7 +62,7 @@ export function clientSteps({ directory, served, project, release }: ClientConte
       ...section('Check:', checks),
     ],
     next: [
-      '# Set ROLLCALL_URL to the printed URL. Start the nodes with it, ROLLCALL_TOKEN and one RELEASE_COOKIE.',
+      '# Set ROLLCALL_URL to the printed URL. Start the nodes with it, ROLLCALL_TOKEN and one cookie.',
       '# Set these at run time, with other values for each environment: do not build them into the release.',
       'npx rollcall status --url "$ROLLCALL_URL"',
     ],
@@ -134,13 +134,19 @@ function nameNotes(sources: readonly RawConfig[], project: BeamProject, release:
     basename === undefined
       ? 'Each node needs its own name, with a host that the others can reach.'
       : `Each node must be named ${basename}@<the host that the source lists>.`
-  if (release.node !== undefined) return [`${rule} Compare that with the name in this project: ${release.node}`]
+  const current = release.node === undefined ? [] : [`Compare that with the name in this project: ${release.node}`]
+  if (release.host !== undefined) return [rule, ...current]
   // The basename may be a variable of the function, or other text that a script would evaluate.
-  if (/[^\w-]/.test(basename ?? '')) return [rule]
+  if (/[^\w-]/.test(basename ?? '')) return [rule, ...current]
   const startedBy = release.startedBy ?? 'mix'
   // vm.args.src can read a variable, but cannot run a command.
   const [host, where] =
     startedBy === 'relx' ? ['${NODE_IP}', 'the address in NODE_IP'] : [OWN_ADDRESS, "the machine's IPv4 address"]
   const node = `${basename ?? project.release ?? 'app'}@${host}`
-  return [`${rule} These lines use ${where}.`, ...namingNotes({ kind: 'name', node }, { ...release, startedBy })]
+  return [
+    rule,
+    ...current,
+    `These lines use ${where} as the host.`,
+    ...namingNotes({ kind: 'name', node }, { ...release, startedBy }),
+  ]
 }
