@@ -64,6 +64,12 @@ spec:
           ports:
             - name: health
               containerPort: 8788
+          # With its small CPU request, rollcall can start slowly on a busy host. This allows 5 minutes, whereas the
+          # liveness probe alone would restart it after 30 s.
+          startupProbe:
+            httpGet: { path: /healthz, port: health }
+            periodSeconds: 2
+            failureThreshold: 150
           livenessProbe:
             httpGet: { path: /healthz, port: health }
           # The pod becomes ready once the node is connected to another listed node. If no other node is listed, the pod is ready at once. It

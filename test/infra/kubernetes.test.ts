@@ -125,6 +125,12 @@ for (const manifests of [sidecars, controller]) {
       assert.equal(response.resume().statusCode, 200)
     })
 
+    test('give rollcall minutes to start, whatever the state of the cluster', () => {
+      const { startupProbe, livenessProbe } = container(manifests)
+      assert.deepEqual(startupProbe.httpGet, livenessProbe.httpGet)
+      assert.ok(startupProbe.periodSeconds * startupProbe.failureThreshold >= 120)
+    })
+
     test("run the image's command, with the config in its working directory and the state in /dev/shm", () => {
       const [generator] = kustomization.configMapGenerator
       const { args, volumeMounts, securityContext } = container(manifests)

@@ -22,6 +22,7 @@ export interface Container {
     readonly valueFrom?: Record<string, Record<string, string>>
   }[]
   readonly ports: { readonly name: string; readonly containerPort: number }[]
+  readonly startupProbe: Probe & { readonly periodSeconds: number; readonly failureThreshold: number }
   readonly livenessProbe: Probe
   readonly readinessProbe: Probe
   readonly lifecycle: {

@@ -45,6 +45,12 @@ spec:
               containerPort: 4369
             - name: boot
               containerPort: 4370
+          # With its small CPU request, rollcall can start slowly on a busy host. This allows 5 minutes, whereas the
+          # liveness probe alone would restart it after 30 s.
+          startupProbe:
+            httpGet: { path: /healthz, port: health }
+            periodSeconds: 2
+            failureThreshold: 150
           livenessProbe:
             httpGet: { path: /healthz, port: health }
           # Ready once the source has listed a pod, so a wrong selector stops a rollout at the first replica. Do not use /readyz here: it reports

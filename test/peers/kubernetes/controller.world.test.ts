@@ -162,6 +162,7 @@ test('the controllers work while they wait for the app, and a wrong selector sto
   const { kubelet } = lab
   for (const name of CONTROLLERS) {
     await lab.untilLookup(name)
+    assert.ok(await kubelet.container(name).hasStarted(), 'the startup probe passes without the app')
     assert.equal((await kubelet.container(name).probe()).status, 503)
     // An unready controller does not block a drain.
     const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name } }

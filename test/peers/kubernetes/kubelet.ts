@@ -26,6 +26,8 @@ export interface RunningContainer {
   readonly readiness: readonly boolean[]
   /** Requests a path from the port of the readiness probe, from outside the pod. */
   readonly get: (path: string) => Promise<Probed>
+  /** Runs the startup probe, unless it has passed before. Until it does, the pod is not ready. */
+  readonly hasStarted: () => Promise<boolean>
   /** Runs the readiness probe now. */
   readonly probe: () => Promise<Probed>
   /** Updates the mounted Secrets and ConfigMaps. A real kubelet does so about once a minute. */
@@ -75,7 +77,8 @@ export function startKubelet(plane: ControlPlane, { namespace, directory, worker
 
   async function start(pod: Pod, host: Host): Promise<void> {
     const { name, uid } = pod.metadata
-    const { args, env, ports, readinessProbe, volumeMounts, workingDir } = pod.spec.containers[0] ?? assert.fail()
+    const { args, env, ports, startupProbe, readinessProbe, volumeMounts, workingDir } =
+      pod.spec.containers[0] ?? assert.fail()
     const directoryOf = (volume: string) => join(directory, uid, volume)
     async function syncVolumes(): Promise<void> {
       for (const volume of pod.spec.volumes) {
@@ -117,7 +120,14 @@ export function startKubelet(plane: ControlPlane, { namespace, directory, worker
     const { containerPort } = ports.find((port) => port.name === readinessProbe.httpGet.port) ?? assert.fail()
     const get = (path: string) =>
       client.get(`http://${isIPv6(host.address) ? `[${host.address}]` : host.address}:${containerPort}${path}`)
-    containers.set(name, { agent, readiness: [false], get, probe: () => get(readinessProbe.httpGet.path), syncVolumes })
+    assert.equal(startupProbe.httpGet.port, readinessProbe.httpGet.port)
+    let hasPassed = false
+    async function hasStarted(): Promise<boolean> {
+      hasPassed ||= (await get(startupProbe.httpGet.path)).status === 200
+      return hasPassed
+    }
+    const probe = () => get(readinessProbe.httpGet.path)
+    containers.set(name, { agent, readiness: [false], get, hasStarted, probe, syncVolumes })
   }
 
   async function syncPod(pod: Pod, host: Host): Promise<void> {
@@ -131,6 +141,7 @@ export function startKubelet(plane: ControlPlane, { namespace, directory, worker
       return
     }
     if (container === undefined) return await start(pod, host)
+    if (!(await container.hasStarted())) return
     const isReady = (await container.probe()).status === 200
     if (isReady === container.readiness.at(-1)) return
     await plane.call('PATCH', `${core}/pods/${name}/status`, { status: readyCondition(isReady) })
