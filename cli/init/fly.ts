@@ -1,6 +1,7 @@
 // `rollcall init fly`: a separate Fly app that runs the controller, and the commands that give both apps the running cluster's cookie.
 import { isPlaceholder, placeholder } from '../../core/config/text/placeholders.ts'
-import { requiredBasename, patternNotes, bootNotes, cookieNotes, namingNotes } from './node-notes.ts'
+import { requiredBasename, patternNotes, cookieNotes, namingNotes } from './node-notes.ts'
+import { bootNotes } from './boot-notes.ts'
 import type { FlyApp } from './project/fly-app.ts'
 import { placeholderNotes, section } from './report.ts'
 import { choose, rankOf } from './strategies/choose.ts'

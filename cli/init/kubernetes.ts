@@ -1,7 +1,8 @@
 // `rollcall init kubernetes`: the manifests of infra/kubernetes/controller, filled in from the project's own manifests and libcluster config.
 import { isNode, parseDocument } from 'yaml'
 import { isPlaceholder, placeholder } from '../../core/config/text/placeholders.ts'
-import { requiredBasename, patternNotes, bootNotes, cookieNotes } from './node-notes.ts'
+import { requiredBasename, patternNotes, cookieNotes } from './node-notes.ts'
+import { bootNotes } from './boot-notes.ts'
 import { placeholderNotes, section } from './report.ts'
 import { rankOf } from './strategies/choose.ts'
 import { type FoundSource, translate, withoutVariables } from './strategies/translate.ts'

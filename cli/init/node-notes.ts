@@ -1,38 +1,12 @@
-// The notes on what the nodes themselves need: a name, the cookie, and the call at boot. Each is in the form that the project's release reads.
+// The notes on what the nodes themselves need: a name and the cookie, in the form that the project's release reads.
 // If their names vary, the source needs a pattern for them.
-import type { NodeName } from '../../core/model/node-name.ts'
-import { listNames } from '../../core/common/excerpt.ts'
-import { bootFlags, extendSyncNodes } from '../shared/boot-flags.ts'
 import type { ReleaseSettings } from './project/release.ts'
 import type { Clustering } from './project/clustering.ts'
 import { isForProduction } from './strategies/choose.ts'
 import { strategyNamed } from './strategies/table.ts'
 
-const VM_ARGS = { mix: 'rel/vm.args.eex (mix release.init creates it)', relx: "the release's vm.args or vm.args.src" }
 const PER_INSTANCE = /POD_NAME|hostname|MACHINE_ID|ALLOC_ID|RANDOM|UUID/i
 const indent = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`)
-
-/** Says how the nodes call these controllers at boot. */
-export function bootNotes(names: readonly NodeName[], { startedBy, syncNodes }: ReleaseSettings): string[] {
-  const own = syncNodes.filter(
-    ({ text }) => text.includes('sync_nodes_mandatory') || !names.every((name) => text.includes(name)),
-  )
-  if (own.length > 0) {
-    return [
-      `The release already has sync_nodes settings, in ${listNames([...new Set(own.map(({ file }) => file))])}. To have peers before your application starts:`,
-      `  ${extendSyncNodes(names)}`,
-    ]
-  }
-  const where =
-    startedBy === 'command'
-      ? 'this line to the script that starts the node'
-      : `these lines to ${startedBy === undefined ? 'vm.args (in Elixir, rel/vm.args.eex)' : VM_ARGS[startedBy]}`
-  return [
-    `To have peers before your application starts, add ${where}, with all the quotes:`,
-    ...indent(startedBy === 'command' ? [exportFlags(bootFlags(names))] : bootFlags(names)),
-    'Otherwise a node is connected after it has started.',
-  ]
-}
 
 /** A name that a platform's nodes need. */
 interface WantedName {
@@ -65,7 +39,8 @@ export function cookieNotes({ startedBy, cookieFiles, readsCookie }: ReleaseSett
     : ['Only a Mix release reads RELEASE_COOKIE by itself. Start these nodes with -setcookie ${RELEASE_COOKIE}.']
 }
 
-function exportFlags(flags: readonly string[]): string {
+/** The line of a shell script that passes these flags to `erl`. */
+export function exportFlags(flags: readonly string[]): string {
   // Under `set -u`, a plain $ERL_FLAGS would end the script.
   return `export ERL_FLAGS="\${ERL_FLAGS:-} ${flags.join(' ').replaceAll('"', '\\"')}"`
 }
