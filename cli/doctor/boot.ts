@@ -45,6 +45,10 @@ const FLAGS = `{
   net_kernel:longnames()
 }`
 
+// vm.args is part of the release, so a literal name there would make staging's nodes call production's controller.
+const OTHER_ENVIRONMENTS =
+  'If other environments run this release, they must not call this controller: see docs/guides/boot.md#several-environments.'
+
 // The node gives each step of the probe its `net_setuptime`, 7 s by default.
 const PROBE_MS = 20_000
 // A wait that nobody would notice.
@@ -149,14 +153,14 @@ function callFault(view: BootView, boot: NodeName): string | undefined {
     return 'with dist_auto_connect never, a node makes no boot call. Remove that flag, or set it to once.'
   if (names.includes(boot) && timeoutMs !== undefined) return undefined
   if (ownNodes.length > 0 && timeoutMs === undefined)
-    return `there is no boot call without sync_nodes_timeout, but that would also make it wait for ${listNames(ownNodes)}. Remove those from its sync_nodes settings, then use this in vm.args: ${bootFlags([...new Set([...names, boot])]).join(' ')}`
+    return `there is no boot call without sync_nodes_timeout, but that would also make it wait for ${listNames(ownNodes)}. ${OTHER_ENVIRONMENTS} Remove those nodes from its sync_nodes settings, then use this in vm.args: ${bootFlags([...new Set([...names, boot])]).join(' ')}`
   if (names.includes(boot))
     return 'without sync_nodes_timeout, a node makes no boot call. Add -kernel sync_nodes_timeout 1.'
   const advice =
     ownNodes.length > 0
       ? `It already waits for ${listNames(ownNodes)}. ${extendSyncNodes([boot])}`
-      : `Add this to vm.args, with each controller's name: ${bootFlags([...names, boot]).join(' ')}`
-  return `no boot call to ${boot}, so applications can start without peers. ${advice}`
+      : `Add this to vm.args, with only this environment's controllers: ${bootFlags([...names, boot]).join(' ')}`
+  return `no boot call to ${boot}, so applications can start without peers. ${OTHER_ENVIRONMENTS} ${advice}`
 }
 
 /** One warning for each name and step, however many nodes it affects. */

@@ -5,9 +5,9 @@ import { placeholder } from '../../core/config/text/placeholders.ts'
 import { listNames } from '../../core/common/excerpt.ts'
 import { fieldsOf } from '../../core/sources/kubernetes.ts'
 import { patternNotes, namingNotes, cookieNotes } from './node-notes.ts'
-import { bootNotes } from './boot-notes.ts'
+import { bootNotes, CONTROLLER_VARIABLE } from './boot-notes.ts'
 import { configText, toFlowYaml } from './config-text.ts'
-import { findExistingName, keptNameNote, nameDeployment } from './deployment-name.ts'
+import { findExistingName, isCustomName, keptNameNote, nameDeployment } from './deployment-name.ts'
 import { type ControllerContext, DIRECTORY, dockerfileFor, type InitOutput, shellWord, withArchive } from './output.ts'
 import type { ComposeFile, ComposeService } from './project/compose-file.ts'
 import { readRelease, isOwnAddress } from './project/release.ts'
@@ -28,13 +28,17 @@ export function composeFiles(all: readonly ComposeFile[], context: ControllerCon
   const services = found.length > 0 ? found : [unknownService(context)]
   const [{ name: firstService, release } = unknownService(context)] = services
   const existing = findExistingName(files, 'compose')
-  const { name } = nameDeployment({ flag, existing, app: project.name ?? found[0]?.name })
+  const app = project.name ?? found[0]?.name
+  const { name } = nameDeployment({ flag, existing, app })
   // A node with a short name can call only a host without a dot, and one with a long name only a host with a dot.
   const isLong = release.names === 'long'
   const alias = `${name}.internal`
   const boot = `boot@${isLong ? alias : name}`
   const source = { kind: 'dns', options: sourceOptions(found, release.isIPv6) }
   const networks = networksFor(services, compose)
+  const globalNetworks = networks.filter((network) => isGlobal(network, compose))
+  const needsVariable = globalNetworks.length > 0 || isCustomName(name, app)
+  const called = needsVariable ? `\${${CONTROLLER_VARIABLE}}` : name
   const cookie = cookieOf(services)
   const file = compose?.file ?? 'compose.yaml'
   const envFile = posix.join(posix.dirname(file), '.env')
@@ -55,6 +59,10 @@ export function composeFiles(all: readonly ComposeFile[], context: ControllerCon
       ...section('Check:', [
         ...new Set([
           ...(compose === undefined ? [] : fileWarnings(compose, all)),
+          ...globalNetworks.map(
+            (network) =>
+              `Other Compose projects can use the network ${network}, and the controller would connect their nodes too: docs/guides/containers.md#a-second-environment.`,
+          ),
           ...services.flatMap((each) => serviceWarnings(each, { isAlone: services.length === 1, isLong })),
           ...(cookie.isChosen ? [`${cookie.variable} in ${envFile} must be the cookie that the nodes have.`] : []),
           ...patternNotes(source.options.basename),
@@ -71,8 +79,8 @@ export function composeFiles(all: readonly ComposeFile[], context: ControllerCon
         ? `init expects long node names, so the boot name is ${boot}. For short names, change it to boot@${name}.`
         : `init expects short node names, so the boot name is ${boot}. For long names, change it to boot@${alias}.`,
       `Merge these lines into ${file}${fileFlags.length > 0 ? '' : `, or into ${file.replace('.', '.override.')}`}:`,
-      ...includeLines(services, { name, file, cookie: cookie.variable }).map((line) => `  ${line}`),
-      ...bootNotes([boot], release),
+      ...includeLines(services, { name, file, cookie: cookie.variable, needsVariable }).map((line) => `  ${line}`),
+      ...bootNotes([`boot@${called}${isLong ? '.internal' : ''}`], release),
       `Keep ${envFile} out of git. Add it, ${DIRECTORY} and node_modules to the app's .dockerignore.`,
       'The last command below succeeds a few seconds after the nodes have started.',
     ],
@@ -109,12 +117,18 @@ function sourceOptions(services: readonly ComposeService[], isIPv6: boolean) {
   }
 }
 
-/** One network that all services share, if there is one. An external one comes last: it is usually that of a proxy, and other projects use it too. */
+/** One network that all services share, if there is one. A global one, such as a proxy's, comes last. */
 function networksFor(services: readonly ComposeService[], compose: ComposeFile | undefined): string[] {
   const all = [...new Set(services.flatMap(({ networks }) => networks))]
   const shared = all.filter((network) => services.every(({ networks }) => networks.includes(network)))
-  const best = shared.find((network) => at(compose?.networks, network, 'external') === undefined) ?? shared[0]
+  const best = shared.find((network) => !isGlobal(network, compose)) ?? shared[0]
   return best === undefined ? all : [best]
+}
+
+/** Whether a network's name lacks the project's prefix. Docker's DNS then lists the services of all projects on it. */
+function isGlobal(network: string, compose: ComposeFile | undefined): boolean {
+  const { external = 'false', name } = fieldsOf(compose?.networks[network])
+  return external !== 'false' || (typeof name === 'string' && !name.includes('COMPOSE_PROJECT_NAME'))
 }
 
 /** The variable that the controller's cookie comes from, and whether the project has already given its nodes a value that it must have. */
@@ -154,16 +168,22 @@ volumes:
 }
 
 /** What the project's own file needs. With `required: false`, a broken controller does not keep the app from starting. */
-function includeLines(services: readonly ComposeService[], own: { name: string; file: string; cookie: string }) {
+function includeLines(
+  services: readonly ComposeService[],
+  own: { name: string; file: string; cookie: string; needsVariable: boolean },
+): string[] {
   return [
     'include:',
     `  - ${posix.relative(posix.dirname(own.file), `${DIRECTORY}/compose.yaml`)}`,
     'services:',
     ...services.flatMap(({ name, variables, release }) => [
       `  ${name}:`,
-      ...('RELEASE_COOKIE' in variables || (release.cookieFiles.length > 0 && !release.readsCookie)
-        ? []
-        : ['    environment:', `      RELEASE_COOKIE: \${${own.cookie}}`]),
+      ...section('environment:', [
+        ...('RELEASE_COOKIE' in variables || (release.cookieFiles.length > 0 && !release.readsCookie)
+          ? []
+          : [`RELEASE_COOKIE: \${${own.cookie}}`]),
+        ...(own.needsVariable ? [`${CONTROLLER_VARIABLE}: ${own.name}`] : []),
+      ]).map((line) => `    ${line}`),
       '    depends_on:',
       `      ${own.name}: { condition: service_healthy, required: false }`,
     ]),

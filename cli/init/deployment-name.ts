@@ -90,6 +90,11 @@ export function nameDeployment({ flag, existing, app }: NameOrigin, suffix = '')
   return { name, notes: [note] }
 }
 
+/** Whether a deployment has a name that the user chose over the app's, so that it can differ between environments. */
+export function isCustomName(name: string, app: string | undefined): boolean {
+  return app !== undefined && name !== SHARED_NAME && name !== nameDeployment({ app }).name
+}
+
 /** Says that a deployment keeps its name. */
 export function keptNameNote({ name, file }: ExistingName): string {
   return `The deployment keeps the name ${name}, as in ${file}.`

@@ -1,7 +1,8 @@
 // `rollcall init fly`: a separate Fly app that runs the controller, and the commands that give both apps the running cluster's cookie.
 import { isPlaceholder, placeholder } from '../../core/config/text/placeholders.ts'
+import { listNames } from '../../core/common/excerpt.ts'
 import { requiredBasename, patternNotes, cookieNotes, namingNotes } from './node-notes.ts'
-import { bootNotes } from './boot-notes.ts'
+import { bootNotes, CONTROLLER_VARIABLE } from './boot-notes.ts'
 import type { FlyApp } from './project/fly-app.ts'
 import { placeholderNotes, section } from './report.ts'
 import { choose, rankOf } from './strategies/choose.ts'
@@ -25,6 +26,9 @@ export function flyFiles(
   const existing = flag === undefined ? findExistingName(files, 'fly') : undefined
   const own = existing?.name ?? `${name}-rollcall`
   const boot = `boot@${own}.internal`
+  // The nodes derive the controller's name from their app's. A kept name that does not fit needs its own variable.
+  const isDerived = own === `${name}-rollcall`
+  const called = isDerived ? '${FLY_APP_NAME}-rollcall' : `\${${CONTROLLER_VARIABLE}}`
   const used = choose(
     clusterings.filter(
       (each) => rankOf(each) === 'translatable' && !usesKubernetes(each) && translate(each)?.source.kind === 'dns',
@@ -35,12 +39,17 @@ export function flyFiles(
   const { query, ...options } =
     translation === undefined ? ({} as Record<string, unknown>) : withoutVariables(translation.source, env).options
   const isLiteral = query !== undefined && !isPlaceholder(query)
+  // The query of the project's main app would make this controller connect the nodes of that environment.
+  const isForOtherApp =
+    flag !== undefined &&
+    !listsApp(query, flag) &&
+    [app, ...(app?.others ?? [])].some((each) => each?.name !== undefined && listsApp(query, each.name))
   const machines =
     known === undefined ? placeholder('the name of your Fly app, followed by .internal') : `${name}.internal`
   const source = {
     kind: 'dns',
     options: {
-      query: isLiteral ? query : machines,
+      query: isLiteral && !isForOtherApp ? query : machines,
       basename: requiredBasename([release.node], clusterings),
       ...options,
     },
@@ -76,6 +85,9 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
         ...(used !== undefined && !isLiteral
           ? [`The query of ${used.strategy} is not a literal, so the source lists all machines of ${name}.`]
           : []),
+        ...(isForOtherApp
+          ? [`The project's DNS query is for another app, so the source lists ${machines} instead.`]
+          : []),
         ...patternNotes(source.options.basename),
         ...(translation?.warnings ?? []),
         ...cookieNotes(release),
@@ -83,21 +95,39 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
       ]),
       ...nameNotes(project.release ?? 'app', release),
       ...cookie.notes,
-      ...bootNotes([boot], release),
+      ...bootNotes([`boot@${called}.internal`], release),
+      ...environmentNotes(app, name),
     ],
     // Each command names its app, because FLY_APP overrides fly.toml. With an empty cookie each of them fails, also if they are pasted together.
     next: [
       ...cookie.commands,
       `test "\${COOKIE:?is empty}" && fly apps create ${own}`,
       `${stageCookie(own)} && fly deploy ${DIRECTORY} --app ${own} --ha=false`,
-      `${stageCookie(name)} && fly deploy --app ${name}${(app?.file ?? 'fly.toml') === 'fly.toml' ? '' : ` --config ${app?.file}`}`,
+      // A secret belongs to one app, whereas several apps can be deployed from one fly.toml.
+      `${stageCookie(name, isDerived ? [] : [`${CONTROLLER_VARIABLE}=${own}`])} && fly deploy --app ${name}${(app?.file ?? 'fly.toml') === 'fly.toml' ? '' : ` --config ${app?.file}`}`,
     ],
   }
   return { ...withArchive(first, DIRECTORY, archive), used }
 }
 
-function stageCookie(app: string): string {
-  return `fly secrets set --stage RELEASE_COOKIE="\${COOKIE:?is empty}" --app ${app}`
+function stageCookie(app: string, more: readonly string[] = []): string {
+  const secrets = ['RELEASE_COOKIE="${COOKIE:?is empty}"', ...more]
+  return `fly secrets set --stage ${secrets.join(' ')} --app ${app}`
+}
+
+/** Whether a query, or one in a list, asks Fly's DNS for machines of this app. */
+function listsApp(query: unknown, app: string): boolean {
+  return [query].flat().some((each) => `.${String(each)}.`.includes(`.${app}.internal.`))
+}
+
+/** Names the project's other apps, which this controller does not connect. */
+function environmentNotes(app: FlyApp | undefined, name: string): string[] {
+  if (app === undefined || app.others.length === 0) return []
+  const apps = [app, ...app.others].map((each) => `${each.name ?? 'no name'} in ${each.file}`)
+  return [
+    `The project has several Fly apps: ${listNames(apps)}. These files are only for ${name}.`,
+    'Each environment needs its own controller: docs/guides/fly.md#a-second-environment.',
+  ]
 }
 
 /** How to get the cookie of the running nodes. Only a Mix release has a known path and command for that. */

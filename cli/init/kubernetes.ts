@@ -2,7 +2,7 @@
 import { isNode, parseDocument } from 'yaml'
 import { isPlaceholder, placeholder } from '../../core/config/text/placeholders.ts'
 import { requiredBasename, patternNotes, cookieNotes } from './node-notes.ts'
-import { bootNotes } from './boot-notes.ts'
+import { bootNotes, CONTROLLER_VARIABLE } from './boot-notes.ts'
 import { placeholderNotes, section } from './report.ts'
 import { rankOf } from './strategies/choose.ts'
 import { type FoundSource, translate, withoutVariables } from './strategies/translate.ts'
@@ -10,7 +10,7 @@ import type { Clustering } from './project/clustering.ts'
 import { isOwnAddress, type ReleaseSettings, readRelease } from './project/release.ts'
 import type { Workload } from './project/workload.ts'
 import { toFlowYaml } from './config-text.ts'
-import { dnsLabel, type ExistingName, findExistingName, nameDeployment } from './deployment-name.ts'
+import { dnsLabel, type ExistingName, findExistingName, isCustomName, nameDeployment } from './deployment-name.ts'
 import { type ControllerContext, dockerfileFor, type ProjectInitOutput, DIRECTORY, withArchive } from './output.ts'
 import { MANIFESTS } from './manifests.ts'
 
@@ -88,6 +88,9 @@ export function kubernetesFiles(
     'the key in the cookie secret',
     secrets.map((each) => each.key),
   )
+  const mayShareNamespace = isPlaceholder(selector) || workloads.some(({ hasAffix }) => hasAffix)
+  const needsVariable = mayShareNamespace || isCustomName(name, app)
+  const called = needsVariable ? `\${${CONTROLLER_VARIABLE}}` : name
   const files = {
     Dockerfile: dockerfileFor(archive, { hasConfig: false }),
     ...manifests,
@@ -147,7 +150,10 @@ export function kubernetesFiles(
       ]),
       `Replace ${REPOSITORY} with your own image name, below and in ${DIRECTORY}/statefulset.yaml. For ARM nodes, build for linux/arm64.`,
       // These names have no namespace, so one image of the app works in all of them.
-      ...bootNotes([`boot@${name}-0.${name}`, `boot@${name}-1.${name}`], release),
+      ...bootNotes([`boot@${called}-0.${called}`, `boot@${called}-1.${called}`], release),
+      needsVariable
+        ? `For those names, set ${CONTROLLER_VARIABLE}=${name} in the app's pods, in this environment only.`
+        : 'Each environment needs its own namespace and controllers: docs/guides/kubernetes.md#a-second-environment.',
     ],
     next: [
       `docker build --platform ${PLATFORM} -t ${image} ${DIRECTORY}`,

@@ -8,12 +8,15 @@ export interface Kustomized {
   readonly namespaces: readonly unknown[]
   /** Whether the names of secrets in the cluster can differ from those in the manifest. */
   readonly renames: boolean
+  /** Whether an overlay adds a prefix or suffix to all names, which lets environments share a namespace. */
+  readonly hasAffix: boolean
 }
 
-const UNCHANGED: Kustomized = { namespaces: [undefined], renames: false }
+const UNCHANGED: Kustomized = { namespaces: [undefined], renames: false, hasAffix: false }
 // Enough to show that the overlays disagree, also if one of them sets no namespace.
 const MAX_NAMESPACES = 3
-const RENAMING = ['namePrefix', 'nameSuffix', 'secretGenerator']
+const AFFIXES = ['namePrefix', 'nameSuffix']
+const RENAMING = [...AFFIXES, 'secretGenerator']
 
 /** Whether a file is a kustomization, by its name. */
 export function isKustomization(file: string): boolean {
@@ -39,7 +42,8 @@ export function createKustomizer(kustomizations: readonly YamlDocument[]): (file
       outer.namespaces.map((each) => each ?? fields['namespace']),
     )
     const renames = overlays.some(({ fields, outer }) => outer.renames || RENAMING.some((key) => key in fields))
-    const result = { namespaces: [...new Set(namespaces)].slice(0, MAX_NAMESPACES), renames }
+    const hasAffix = overlays.some(({ fields, outer }) => outer.hasAffix || AFFIXES.some((key) => key in fields))
+    const result = { namespaces: [...new Set(namespaces)].slice(0, MAX_NAMESPACES), renames, hasAffix }
     known.set(path, result)
     return result
   }

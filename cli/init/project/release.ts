@@ -80,7 +80,9 @@ const STARTS_NODE = /\b(erl|iex|elixir|rebar3|ERL_[AZ]?FLAGS|ELIXIR_ERL_OPTIONS|
 // A value ends at a space, unless that is inside a shell expansion or a template.
 const VALUE = /^(?:\$\((?:[^()]|\([^()]*\))*\)|\$\{[^}]*\}|<%.*?%>|\{\{.*?\}\}|`[^`]*`|[^ ;])*/
 const MAX_VALUE_LENGTH = 300
-const CONDITION = /^ ?(if|case) |(&&|\|\|) (export )?RELEASE_/m
+// The lines that `init` prints for the boot call have a `case` too, which only sets flags.
+const CONDITION =
+  /^ ?(if|case) (?!\$RELEASE_COMMAND in start\* \| daemon\*\)\n ?export ERL_FLAGS=)|(&&|\|\|) (export )?RELEASE_/m
 // sys.config can hold any string, and mix.exs is searched only for its cookie.
 const NAMES_NO_NODE = /\.config(\.src)?$|\.exs$/
 

@@ -24,6 +24,8 @@ export interface Workload {
   readonly secret: { readonly name: string | undefined; readonly key: string | undefined } | undefined
   /** Whether kustomize can change the name of that secret. */
   readonly isRenamed: boolean
+  /** Whether kustomize adds a prefix or suffix to its own name. */
+  readonly hasAffix: boolean
 }
 
 // Manifests are rarely deeper, and a project can have many other files.
@@ -113,6 +115,7 @@ function workloadIn(
     hasHostNetwork: at(pod, 'spec', 'hostNetwork') === 'true',
     secret: secret && { name: literal(secret.name), key: literal(secret.key) },
     isRenamed: overlays.renames,
+    hasAffix: overlays.hasAffix,
   }
 }
 

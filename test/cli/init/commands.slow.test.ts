@@ -7,7 +7,7 @@ import { it, type TestContext } from 'node:test'
 import { runCli } from '../../support/cli-process.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { directoryWith } from '../set-up.ts'
-import { GLEAM, init, libcluster, PHOENIX, REBAR } from './projects.ts'
+import { bootLinesOf, GLEAM, init, libcluster, PHOENIX, REBAR } from './projects.ts'
 
 const GOSSIP = libcluster('Cluster.Strategy.Gossip')
 // Like flyctl, `ssh console` prints a line of its own before the command's output.
@@ -46,6 +46,17 @@ it('the line for a script gives erl the boot names intact', { skip: missingProgr
   const print = 'io:format("~w", [application:get_env(kernel, sync_nodes_optional)]), halt()'
   const { stdout } = spawnSync('sh', ['-uc', `${line}; erl -noshell -eval "$0"`, print], { encoding: 'utf8' })
   assert.equal(stdout, "{ok,['boot@shop-rollcall-0.shop-rollcall','boot@shop-rollcall-1.shop-rollcall']}")
+})
+
+it("the line for a script takes the controller's name from the environment, which need not have one", {
+  skip: missingPrograms('erl'),
+}, async (t) => {
+  const line = bootLinesOf(await init(t, GLEAM, { place: 'kubernetes', flag: 'shop-live' }))
+  const print = 'io:format("~w", [application:get_env(kernel, sync_nodes_optional)]), halt()'
+  const namesAfter = (setup: string) =>
+    spawnSync('sh', ['-uc', `${setup}\n${line}erl -noshell -eval "$0"`, print], { encoding: 'utf8' }).stdout
+  assert.equal(namesAfter('ROLLCALL_CONTROLLER=qa'), "{ok,['boot@qa-0.qa','boot@qa-1.qa']}")
+  assert.equal(namesAfter('unset ROLLCALL_CONTROLLER'), "{ok,['boot@-0.','boot@-1.']}")
 })
 
 it('init refuses to write over a deployment, and says how to keep its name', async (t) => {

@@ -64,6 +64,12 @@ export function sourceOf({ files }: InitResult): unknown {
   return topologies.app.sources[0]
 }
 
+/** The lines that `init` prints for the call at boot. */
+export function bootLinesOf({ output }: InitResult): string {
+  const [, lines = assert.fail(output)] = /with all the quotes:\n((?: {2}.*\n)+)/.exec(output) ?? []
+  return lines.replaceAll(/^ {2}/gm, '')
+}
+
 export function modeOf({ config }: InitResult): string | undefined {
   const { distribution } = config()
   return distribution !== undefined && 'beam' in distribution ? distribution.beam.mode : undefined

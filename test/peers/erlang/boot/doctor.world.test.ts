@@ -37,7 +37,7 @@ suite('doctor, on the join at boot', { skip, timeout: 600_000 }, () => {
     for (const { evaluate } of [good, others[2], others[3]])
       await until('the note of the join', async () => (await evaluate(JOINED_AT_BOOT)) === 'true')
     assertLines(await findingsOf(controller), [
-      /^warning boot_flags app@10.77.0.3: no boot call .* -kernel sync_nodes_optional "\['boot@10.77.0.1'\]" -kernel sync_nodes_timeout 1$/,
+      /^warning boot_flags app@10.77.0.3: no boot call .*#several-environments.* -kernel sync_nodes_optional "\['boot@10.77.0.1'\]" -kernel sync_nodes_timeout 1$/,
       /^warning boot_flags app@10.77.0.4: without sync_nodes_timeout/,
       /^warning boot_flags app@10.77.0.5: sync_nodes_timeout makes every boot last at least 300 ms/,
       /^warning boot_flags The nodes call different controllers/,

@@ -184,6 +184,7 @@ suite('The join at boot', { skip, timeout: 900_000 }, () => {
     const named = await startNamed({ zones: { internal: records }, host: lab.host(4), port: 53 })
     const directory = await temporaryDirectory({
       'fly.toml': 'app = "shop"\n',
+      'rebar.config': '',
       'resolv.conf': `nameserver ${named.address}\n`,
     })
     t.after(() => Promise.all([named.stop(), directory.remove()]))
@@ -193,7 +194,9 @@ suite('The join at boot', { skip, timeout: 900_000 }, () => {
     const enter = (number: number) => withResolvConf(lab.host(number).enter, join(directory.path, 'resolv.conf'))
     await lab.control({ enter: enter(0), beam: distribution.beam, topology: topologies.app })
     const vmArgs = join(directory.path, 'vm.args')
-    await writeFile(vmArgs, notes.filter((line) => line.includes('-kernel')).join('\n'))
+    const lines = notes.filter((line) => line.includes('-kernel')).join('\n')
+    // A rebar3 release expands the variables of vm.args.src when it starts.
+    await writeFile(vmArgs, lines.replace('${FLY_APP_NAME}', 'shop'))
     await bootThree(lab, (number) => ({
       name: `shop@${lab.host(number).address}`,
       enter: enter(number),
