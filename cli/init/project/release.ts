@@ -1,6 +1,7 @@
 // What the settings of a project say about its nodes. Nothing is run, so it cannot tell which branch of a script applies.
 import type { BeamProject } from './project.ts'
 import type { ProjectFile, ProjectFiles } from './project-files.ts'
+import { isOwnAddress, nameFlagsIn, valueOf } from './setting-values.ts'
 import { buildsWithoutRel, hasOldOtp, imageSettings, scriptSettings } from './settings.ts'
 
 /** How the nodes of a deployment start. */
@@ -75,11 +76,6 @@ const UNUSUAL: readonly (readonly [RegExp, string])[] = [
 const OWN_COOKIE = /(\bRELEASE_COOKIE=|-setcookie |--cookie )(?!\$[({]?RELEASE_COOKIE\b)|\bcookie: /
 const PASSED_COOKIE = /(-setcookie|--cookie) \$[({]?RELEASE_COOKIE\b/
 const WITHOUT_RELEASE = /\bmix (phx\.server|run)\b|-S mix\b|\brebar3 shell\b|(^| )erl -/m
-// In a script, other programs have such flags too: `find -name`, `docker run --name`.
-const STARTS_NODE = /\b(erl|iex|elixir|rebar3|ERL_[AZ]?FLAGS|ELIXIR_ERL_OPTIONS|S mix)\b/
-// A value ends at a space, unless that is inside a shell expansion or a template.
-const VALUE = /^(?:\$\((?:[^()]|\([^()]*\))*\)|\$\{[^}]*\}|<%.*?%>|\{\{.*?\}\}|`[^`]*`|[^ ;])*/
-const MAX_VALUE_LENGTH = 300
 // The lines that `init` prints for the boot call have a `case` too, which only sets flags.
 const CONDITION =
   /^ ?(if|case) (?!\$RELEASE_COMMAND in start\* \| daemon\*\)\n ?export ERL_FLAGS=)|(&&|\|\|) (export )?RELEASE_/m
@@ -152,16 +148,6 @@ function starterOf({ language }: BeamProject, launch: readonly ProjectFile[]): R
   return language === 'elixir' ? 'mix' : 'relx'
 }
 
-function nameFlagsIn({ file, text }: ProjectFile): { kind: string; node: string }[] {
-  return text
-    .split('\n')
-    .filter((line) => file.includes('vm.args') || STARTS_NODE.test(line))
-    .flatMap((line) => {
-      const flag = /(?:^|[ =])--?(s?name) /.exec(line)
-      return flag === null ? [] : { kind: flag[1] ?? '', node: valueAt(line, flag.index + flag[0].length) }
-    })
-}
-
 /** Replaces a variable that is the whole name, as in `-name ${NODE_NAME}`, or that is its host and holds a literal or the machine's address. */
 function resolved(node: string, settings: readonly ProjectFile[]): string {
   const [, basename, variable] = /^([^@]*@)?\$[({]?(\w+)[)}]?$/.exec(node) ?? []
@@ -171,33 +157,9 @@ function resolved(node: string, settings: readonly ProjectFile[]): string {
   return isOwnAddress(value) || /^[\w.-]+$/.test(value) ? basename + value : node
 }
 
-/** The last value that is assigned to a variable. `${NAME:-default}` keeps an earlier one. */
-function valueOf(name: string, settings: readonly ProjectFile[]): string | undefined {
-  const assignment = new RegExp(String.raw`\b${name}=`, 'g')
-  const ownDefault = new RegExp(String.raw`^\$\{${name}:?[-=](.*)\}$`)
-  const values = settings.flatMap(({ text }) =>
-    Array.from(text.matchAll(assignment), ({ 0: { length }, index }) => valueAt(text, index + length)),
-  )
-  return values.reduce<string | undefined>((earlier, value) => {
-    const fallback = ownDefault.exec(value)?.[1]
-    return fallback === undefined ? value : (earlier ?? fallback)
-  }, undefined)
-}
-
-function valueAt(text: string, index: number): string {
-  const [line = ''] = text.slice(index, index + MAX_VALUE_LENGTH).split('\n')
-  // Without the @ of `<%= @release.name %>`, the first @ in a node name is the one before its host.
-  return (VALUE.exec(line)?.[0] ?? '').replaceAll('@release.', 'release.')
-}
-
 /** Without a flag or RELEASE_DISTRIBUTION, the host decides: a node whose name does not fit its kind does not boot. */
 function kindOf(distribution: string | undefined, host: string | undefined): ReleaseSettings['names'] {
   const kind = /\bs?name\b/.exec(distribution ?? '')?.[0]
   if (kind !== undefined) return kind === 'name' ? 'long' : 'short'
   return host !== undefined && (isOwnAddress(host) || /^[\w-]*\./.test(host)) ? 'long' : undefined
-}
-
-/** Whether the host in a node name is the address of its machine: `$(POD_IP)` in a manifest, `${POD_IP}` or `$(hostname -i)` in a script. */
-export function isOwnAddress(host: string): boolean {
-  return /^\$[({]?(\w{1,64}_)?IP(V?[46])?(_\w{1,64})?(:?-.*|\W*)$|\bhostname -i|\bfly-local-6pn\b/i.test(host)
 }
