@@ -10,6 +10,7 @@ import { configText, toFlowYaml } from './config-text.ts'
 import { findExistingName, isCustomName, keptNameNote, nameDeployment } from './deployment-name.ts'
 import { type ControllerContext, DIRECTORY, dockerfileFor, type InitOutput, shellWord, withArchive } from './output.ts'
 import type { ComposeFile, ComposeService } from './project/compose-file.ts'
+import { differ, disagreementNotes, NAME_MODE } from './project/disagreement.ts'
 import { readRelease } from './project/release.ts'
 import { isOwnAddress } from './project/setting-values.ts'
 import { at, stringsOf } from './project/yaml.ts'
@@ -45,6 +46,9 @@ export function composeFiles(all: readonly ComposeFile[], context: ControllerCon
   const envFile = posix.join(posix.dirname(file), '.env')
   const fileFlags = (compose?.commandFiles ?? []).map((each) => `-f ${shellWord(each)}`)
   const command = ['docker compose', ...fileFlags].join(' ')
+  const modeNotes = otherModeNotes(all, { file, isLong })
+  const isDisputed = release.isNameDisputed || modeNotes.length > 0
+  const expects = isDisputed ? 'Because the project disagrees, init only assumes' : 'init expects'
   const first = {
     files: {
       [`${DIRECTORY}/compose.yaml`]: composeText({ name, alias, networks, cookie: cookie.variable }),
@@ -60,9 +64,14 @@ export function composeFiles(all: readonly ComposeFile[], context: ControllerCon
       ...section('Check:', [
         ...new Set([
           ...(compose === undefined ? [] : fileWarnings(compose, all)),
+          ...modeNotes,
+          ...disagreementNotes(
+            'cookie',
+            found.flatMap((each) => each.release.compared.cookie.claims),
+          ),
           ...globalNetworks.map(
             (network) =>
-              `Other Compose projects can use the network ${network}, and the controller would connect their nodes too: docs/guides/containers.md#a-second-environment.`,
+              `Other Compose projects can use the network ${network}. If another environment does, its nodes can join this cluster: docs/guides/containers.md#a-second-environment.`,
           ),
           ...services.flatMap((each) => serviceWarnings(each, { isAlone: services.length === 1, isLong })),
           ...(cookie.isChosen ? [`${cookie.variable} in ${envFile} must be the cookie that the nodes have.`] : []),
@@ -77,8 +86,8 @@ export function composeFiles(all: readonly ComposeFile[], context: ControllerCon
           ]
         : []),
       isLong
-        ? `init expects long node names, so the boot name is ${boot}. For short names, change it to boot@${name}.`
-        : `init expects short node names, so the boot name is ${boot}. For long names, change it to boot@${alias}.`,
+        ? `${expects} long node names, so the boot name is ${boot}. For short names, change it to boot@${name}.`
+        : `${expects} short node names, so the boot name is ${boot}. For long names, change it to boot@${alias}.`,
       `Merge these lines into ${file}${fileFlags.length > 0 ? '' : `, or into ${file.replace('.', '.override.')}`}:`,
       ...includeLines(services, { name, file, cookie: cookie.variable, needsVariable }).map((line) => `  ${line}`),
       ...bootNotes([`boot@${called}${isLong ? '.internal' : ''}`], release),
@@ -191,6 +200,15 @@ function includeLines(
   ]
 }
 
+/** Warns if another Compose file, which may be merged with the used one, gives the nodes the other kind of name. */
+function otherModeNotes(all: readonly ComposeFile[], used: { file: string; isLong: boolean }): string[] {
+  const others = all
+    .filter(({ file }) => file !== used.file)
+    .map(({ file, services }) => ({ file, value: services[0]?.release.names }))
+  const claims = [{ file: used.file, value: used.isLong ? 'long' : 'short' }, ...others]
+  return disagreementNotes(NAME_MODE, claims)
+}
+
 /** The warnings about the file that `init` used, among `all` that it found. */
 function fileWarnings({ file, text, services, networks }: ComposeFile, all: readonly ComposeFile[]): string[] {
   const others = all.filter(
@@ -238,14 +256,22 @@ function serviceWarnings(service: ComposeService, cluster: { isAlone: boolean; i
       'network_mode' in fields,
       `${name} has a network_mode, so Docker's DNS lists neither it nor the controller. On the host's network, run the controller there too, with a static source.`,
     ],
+    [
+      cluster.isAlone && ('container_name' in fields || hasHostPort),
+      `${name} can have only one container while it has a container_name or a fixed host port.`,
+    ],
+    [
+      release.isIPv6,
+      differ(release.compared.protocol.claims)
+        ? 'The source assumes IPv6, for which the network needs enable_ipv6: true. For IPv4, remove its types.'
+        : 'The nodes use IPv6, so their network needs enable_ipv6: true.',
+    ],
+  ]
+  const aboutNames: typeof conditions = [
     [isLong !== cluster.isLong, 'Some services have long node names and others short ones. They cannot connect.'],
     [
       cluster.isAlone && fixedHost !== undefined,
       `All replicas of ${name} would have the same node name. Name each after its address, or use a short name without a host and remove the service's hostname.`,
-    ],
-    [
-      cluster.isAlone && ('container_name' in fields || hasHostPort),
-      `${name} can have only one container while it has a container_name or a fixed host port.`,
     ],
     [
       isLong && isOwnHost && !('hostname' in fields),
@@ -259,10 +285,10 @@ function serviceWarnings(service: ComposeService, cluster: { isAlone: boolean; i
       isAtAddress && networks.length > 1,
       `${name} is on several networks. The address in its node name must be on the controller's network.`,
     ],
-    [release.isIPv6, 'The nodes use IPv6, so their network needs enable_ipv6: true.'],
   ]
+  const known = release.isNameDisputed ? conditions : [...conditions, ...aboutNames]
   return [
-    ...conditions.filter(([applies]) => applies).map(([, warning]) => warning),
+    ...known.filter(([applies]) => applies).map(([, warning]) => warning),
     ...cookieNotes(release),
     ...release.warnings,
   ]

@@ -2,6 +2,7 @@
 // keeps its name: under another one, a Worker or a stack would start with an empty registry, and nodes would call controllers that are gone.
 import { createHash } from 'node:crypto'
 import { RollcallError } from '../../core/common/error.ts'
+import { type Claim, disagreementNotes } from './project/disagreement.ts'
 import type { ProjectFiles } from './project/project-files.ts'
 
 /** The name of a deployment, and the notes that say where it comes from. */
@@ -14,6 +15,8 @@ export interface DeploymentName {
 export interface ExistingName {
   readonly name: string
   readonly file: string
+  /** The names in all directories of this kind. Each environment can have one. */
+  readonly claims?: readonly Claim[]
 }
 
 /** What a name can be made of. */
@@ -66,7 +69,7 @@ export function requireAppName(flag: string | undefined): void {
 /** The name in a directory of the project that an earlier `init` wrote, whatever the directory is called now. */
 export function findExistingName(files: ProjectFiles, kind: DeploymentKind): ExistingName | undefined {
   const { file: wanted, beside, sign, name: pattern } = GENERATED[kind]
-  const [first] = files
+  const all = files
     .names('')
     .filter((directory) => [wanted, beside].every((each) => files.names(directory).includes(each)))
     .flatMap((directory) => files.read(`${directory}/${wanted}`))
@@ -74,7 +77,9 @@ export function findExistingName(files: ProjectFiles, kind: DeploymentKind): Exi
       const name = sign.test(text) ? pattern.exec(text)?.[1] : undefined
       return name === undefined ? [] : { name, file }
     })
-  return first
+  // `init` tells the user to give this suffix to the directory that it is to replace.
+  const kept = all.find(({ file }) => file.includes('.old/')) ?? all[0]
+  return kept && { ...kept, claims: all.map(({ name, file }) => ({ file, value: name })) }
 }
 
 /** Names a deployment `<app>-rollcall`. `suffix` tells a second kind of deployment in the same account from the first. */
@@ -96,8 +101,10 @@ export function isCustomName(name: string, app: string | undefined): boolean {
 }
 
 /** Says that a deployment keeps its name. */
-export function keptNameNote({ name, file }: ExistingName): string {
-  return `The deployment keeps the name ${name}, as in ${file}.`
+export function keptNameNote({ name, file, claims = [] }: ExistingName): string {
+  const advice = `These files assume ${name}. For another, delete them and run init again with --app <name>.`
+  const [disagreement] = disagreementNotes("deployment's name", claims, advice)
+  return disagreement ?? `The deployment keeps the name ${name}, as in ${file}.`
 }
 
 /** The name of an app in the form that DNS, Kubernetes, Workers and CloudFormation all accept. */

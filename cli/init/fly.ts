@@ -1,8 +1,10 @@
 // `rollcall init fly`: a separate Fly app that runs the controller, and the commands that give both apps the running cluster's cookie.
 import { isPlaceholder, placeholder } from '../../core/config/text/placeholders.ts'
 import { listNames } from '../../core/common/excerpt.ts'
-import { requiredBasename, patternNotes, cookieNotes, namingNotes } from './node-notes.ts'
+import { basenameNotes, requiredBasename, patternNotes, cookieNotes, namingNotes } from './node-notes.ts'
 import { bootNotes, CONTROLLER_VARIABLE } from './boot-notes.ts'
+import type { Clustering } from './project/clustering.ts'
+import { differ, disagreementNotes } from './project/disagreement.ts'
 import type { FlyApp } from './project/fly-app.ts'
 import { placeholderNotes, section } from './report.ts'
 import { choose, rankOf } from './strategies/choose.ts'
@@ -36,7 +38,12 @@ export function flyFiles(
     ),
   )
   const translation = used && translate(used)
-  const env = { ...app?.env, ...(known !== undefined && { FLY_APP_NAME: name }) }
+  const env = {
+    ...app?.env,
+    // If another file has a different query, the one in fly.toml may have no effect.
+    ...(release.compared.query.warnings.length > 0 && { DNS_CLUSTER_QUERY: '' }),
+    ...(known !== undefined && { FLY_APP_NAME: name }),
+  }
   const { query, ...options } =
     translation === undefined ? ({} as Record<string, unknown>) : withoutVariables(translation.source, env).options
   const isLiteral = query !== undefined && !isPlaceholder(query)
@@ -89,8 +96,10 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
         ...(isForOtherApp
           ? [`The project's DNS query is for another app, so the source lists ${machines} instead.`]
           : []),
+        ...(flag === undefined ? queryNotes(query, used, app) : []),
         ...patternNotes(source.options.basename),
         ...(translation?.warnings ?? []),
+        ...basenameNotes(used, release),
         ...cookieNotes(release),
         ...release.warnings,
       ]),
@@ -119,6 +128,16 @@ function stageCookie(app: string, more: readonly string[] = []): string {
 /** Whether a query, or one in a list, asks Fly's DNS for machines of this app. */
 function listsApp(query: unknown, app: string): boolean {
   return [query].flat().some((each) => `.${String(each)}.`.includes(`.${app}.internal.`))
+}
+
+/** Warns if the strategy's query asks for another Fly app than the one in fly.toml. */
+function queryNotes(query: unknown, used: Clustering | undefined, app: FlyApp | undefined): string[] {
+  if (used === undefined || app?.name === undefined || listsApp(query, app.name)) return []
+  const claims = [
+    { file: app.file, value: app.name },
+    { file: used.file, value: /\.internal\.?$/.test(String(query)) ? String(query) : undefined },
+  ]
+  return disagreementNotes("Fly app's name", claims, `Check the query in ${DIRECTORY}/rollcall.yaml.`)
 }
 
 /** Names the project's other apps, which this controller does not connect. */
@@ -162,8 +181,9 @@ function cookieSteps(
 function nameNotes(basename: string, release: ReleaseSettings): string[] {
   const host = release.host ?? ''
   const isReachable = release.names === 'long' && (isOwnAddress(host) || host.endsWith('.internal'))
-  if (isReachable && release.isIPv6) return []
-  const problem = 'The nodes need IPv6 and long names with their private address, and init did not find both.'
+  const isDisputed = release.isNameDisputed || differ(release.compared.protocol.claims)
+  if (isReachable && release.isIPv6 && !isDisputed) return []
+  const problem = 'The nodes need IPv6 and long names with their private address, and init could not confirm both.'
   const wanted = { kind: 'name', node: `${basename}@\${FLY_PRIVATE_IP}`, flags: ['-proto_dist inet6_tcp'] } as const
   return [problem, ...namingNotes(wanted, release)]
 }

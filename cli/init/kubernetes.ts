@@ -1,7 +1,7 @@
 // `rollcall init kubernetes`: the manifests of infra/kubernetes/controller, filled in from the project's own manifests and libcluster config.
 import { isNode, parseDocument } from 'yaml'
 import { isPlaceholder, placeholder } from '../../core/config/text/placeholders.ts'
-import { requiredBasename, patternNotes, cookieNotes } from './node-notes.ts'
+import { basenameNotes, requiredBasename, patternNotes, cookieNotes } from './node-notes.ts'
 import { bootNotes, CONTROLLER_VARIABLE } from './boot-notes.ts'
 import { placeholderNotes, section } from './report.ts'
 import { rankOf } from './strategies/choose.ts'
@@ -9,6 +9,7 @@ import { type FoundSource, translate, withoutVariables } from './strategies/tran
 import type { Clustering } from './project/clustering.ts'
 import { type ReleaseSettings, readRelease } from './project/release.ts'
 import { isOwnAddress } from './project/setting-values.ts'
+import { disagreementNotes, NAME_MODE } from './project/disagreement.ts'
 import type { Workload } from './project/workload.ts'
 import { toFlowYaml } from './config-text.ts'
 import { dnsLabel, type ExistingName, findExistingName, isCustomName, nameDeployment } from './deployment-name.ts'
@@ -23,6 +24,8 @@ const OBJECT_NAME =
   /(?<=\b(?:name|app|serviceName|serviceAccountName): |\}\.)rollcall(?="?$)(?!\n +image:)|\brollcall(?=-\d\.)|(?<=-\d\.)rollcall\b/gm
 const CONTAINER = ['spec', 'template', 'spec', 'containers', 0]
 const SECRET = ['spec', 'template', 'spec', 'volumes', 0, 'secret']
+const LABEL = /(?:^|, ?)([\w./-]+)=([\w.-]+)/g
+const NAME_ADVICE = "Give each node a long name with its pod's address: docs/guides/kubernetes.md."
 
 /** Whether libcluster finds the nodes in Kubernetes. */
 export function usesKubernetes(clustering: Clustering): boolean {
@@ -78,7 +81,7 @@ export function kubernetesFiles(
     configured ??
     agreed(
       'the namespace',
-      workloads.flatMap((each) => each.namespaces),
+      workloads.flatMap((each) => each.namespaces.map(({ value }) => value)),
     )
   const secrets = workloads.flatMap((each) => each.secret ?? [])
   const secret = agreed(
@@ -89,6 +92,13 @@ export function kubernetesFiles(
     'the key in the cookie secret',
     secrets.map((each) => each.key),
   )
+  const disagreements = [
+    ...new Set(workloads.flatMap(({ environment }) => environment.disagreements)),
+    ...disagreementNotes(
+      NAME_MODE,
+      workloads.map(({ file }, index) => ({ file, value: releases[index]?.names })),
+    ),
+  ]
   const mayShareNamespace = isPlaceholder(selector) || workloads.some(({ hasAffix }) => hasAffix)
   const needsVariable = mayShareNamespace || isCustomName(name, app)
   const called = needsVariable ? `\${${CONTROLLER_VARIABLE}}` : name
@@ -142,7 +152,17 @@ export function kubernetesFiles(
           ? [`For endpointslices, change the rule in ${DIRECTORY}/rbac.yaml too.`]
           : []),
         ...workloads.flatMap(workloadNotes),
-        ...new Set(all.flatMap((each) => [...hostNotes(each), ...cookieNotes(each), ...each.warnings])),
+        ...namespaceNotes(workloads, used, configured),
+        ...(options['resource'] === 'pods' ? selectorNotes(workloads, used, options['selector']) : []),
+        ...disagreements,
+        ...new Set(
+          all.flatMap((each) => [
+            ...(disagreements.length > 0 || each.isNameDisputed ? [NAME_ADVICE] : hostNotes(each)),
+            ...basenameNotes(used, each),
+            ...cookieNotes(each),
+            ...each.warnings,
+          ]),
+        ),
         ...patternNotes(options['basename']),
         ...(workloads.length > 1 && options['basename'] === undefined
           ? ['Nodes with different basenames form separate clusters. For one cluster, add basename: "*" to the source.']
@@ -188,6 +208,30 @@ function rbacFor(text: string, { kind, options }: FoundSource): string {
   return text.replace('[""]', '[discovery.k8s.io]').replace('[pods]', '[endpointslices]')
 }
 
+/** Warns if the manifests, their overlays and the strategy have different namespaces. */
+function namespaceNotes(workloads: readonly Workload[], used: Clustering | undefined, configured: unknown): string[] {
+  const isKnown = used !== undefined && typeof configured === 'string' && !isPlaceholder(configured)
+  const claims = [
+    ...(isKnown ? [{ file: used.file, value: configured }] : []),
+    ...workloads.flatMap(({ namespaces }) => namespaces),
+  ]
+  return disagreementNotes('namespace', claims, `Set this environment's in ${DIRECTORY}/kustomization.yaml.`)
+}
+
+/** Warns if the strategy's selector wants another value for one of a workload's labels. */
+function selectorNotes(workloads: readonly Workload[], used: Clustering | undefined, selector: unknown): string[] {
+  if (used === undefined) return []
+  const selectors = [{ file: used.file, selector: String(selector) }, ...workloads]
+  const labels = selectors.flatMap(({ file, selector: text = '' }) =>
+    Array.from(text.matchAll(LABEL), ([, key = '', value]) => ({ file, key, value })),
+  )
+  return [...Map.groupBy(labels, ({ key }) => key)]
+    .filter(([, claims]) => claims[0]?.file === used.file)
+    .flatMap(([key, claims]) =>
+      disagreementNotes(`pod label ${key}`, claims, `The source assumes the one in ${used.file}.`),
+    )
+}
+
 function workloadNotes({ title, environment: { unread }, hasHostNetwork }: Workload): string[] {
   return [
     ...(unread.length === 0 ? [] : [`${title} gets variables that init cannot read, from: ${unread.join(', ')}.`]),
@@ -202,9 +246,10 @@ function workloadNotes({ title, environment: { unread }, hasHostNetwork }: Workl
 /** The nodes dial each other by the hosts in their names, whatever the controller does. */
 function hostNotes({ node, host, names, startedBy }: ReleaseSettings): string[] {
   const setting = startedBy === 'mix' || startedBy === undefined ? 'RELEASE_NODE' : '-name'
-  const advice = "Use a long name with the pod's address: docs/guides/kubernetes.md."
-  if (node === undefined) return [`init found no ${setting}. Other pods cannot resolve a pod's host name. ${advice}`]
-  if (names === 'short') return [`The nodes have short names, so they cannot call the controllers at boot. ${advice}`]
+  if (node === undefined)
+    return [`init found no ${setting}. Other pods cannot resolve a pod's host name. ${NAME_ADVICE}`]
+  if (names === 'short')
+    return [`The nodes have short names, so they cannot call the controllers at boot. ${NAME_ADVICE}`]
   if (isOwnAddress(host ?? '')) return []
   return [`${setting} has a host name. The other pods must be able to resolve it, even before the pod is ready.`]
 }

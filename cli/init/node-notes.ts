@@ -2,8 +2,10 @@
 // If their names vary, the source needs a pattern for them.
 import type { ReleaseSettings } from './project/release.ts'
 import type { Clustering } from './project/clustering.ts'
+import { disagreementNotes } from './project/disagreement.ts'
 import { isForProduction } from './strategies/choose.ts'
 import { strategyNamed } from './strategies/table.ts'
+import { translate } from './strategies/translate.ts'
 
 const PER_INSTANCE = /POD_NAME|hostname|MACHINE_ID|ALLOC_ID|RANDOM|UUID/i
 const indent = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`)
@@ -56,6 +58,14 @@ export function requiredBasename(
   const basenames = nodes.map((node) => node?.replace(/@[^@]*$/, '') ?? '')
   const isAnnounced = clusterings.some((each) => isForProduction(each) && strategyNamed(each.strategy)?.isAnnounced)
   return basenames.some((each) => PER_INSTANCE.test(each) || (isAnnounced && each.includes('$'))) ? '*' : undefined
+}
+
+/** Warns if the translated strategy looks for a basename that the nodes do not have. */
+export function basenameNotes(used: Clustering | undefined, { compared }: ReleaseSettings): string[] {
+  const value = used && translate(used)?.source.options['basename']
+  if (used === undefined || typeof value !== 'string' || !/^[\w-]+$/.test(value)) return []
+  const claims = [{ file: used.file, value }, ...compared.basename.claims]
+  return disagreementNotes("nodes' basename", claims, `The source assumes the one in ${used.file}.`)
 }
 
 /** Says why a source has the pattern of {@link requiredBasename}. */

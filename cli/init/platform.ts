@@ -16,7 +16,7 @@ import { composeFiles } from './compose.ts'
 import { flyFiles } from './fly.ts'
 import { kubernetesFiles, usesKubernetes } from './kubernetes.ts'
 import { localFiles } from './local-nodes.ts'
-import { cookieNotes } from './node-notes.ts'
+import { basenameNotes, cookieNotes } from './node-notes.ts'
 import type { PackageArchive } from './package-archive.ts'
 
 /** Where the nodes run: in Kubernetes, on Fly.io, under Docker Compose or on this machine. */
@@ -184,6 +184,7 @@ async function filesForSource(others: readonly OtherPlatform[], context: Project
     others.length === 0
       ? 'init does not know where production runs, so this is only the config. To deploy it: docs/guides/controller.md.'
       : "A controller in its own service does not have the app's variables. Give it the values that the app has.",
+    ...basenameNotes(used, release),
     ...cookieNotes(release),
     ...release.warnings,
     ...(isForProduction(used) ? [] : ['This config is not for production: init found no topology for it.']),

@@ -34,13 +34,17 @@ const COMPOSE_FILE = /^(docker-)?(compose|stack)([.-][\w.-]+)?\.ya?ml$/
 // In the order in which Compose looks for them.
 const DEFAULT_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml']
 const SEARCH = { depth: 1, skip: ['node_modules', 'deps', '_build', 'vendor', 'test', 'examples'] }
+const FOR_CI = /(^|[/._-])(ci|tests?|e2e)[/._-]/
 const BEAM = /\b(elixir|erlang|gleam|mix|rebar3?|_build)\b/i
 const ONE_OFF = /\b(eval|migrate|seed|sleep|mix (test|ecto\.\w+)$|rebar3 (ct|eunit))\b/
 const STARTS_SERVER = /\b(start|server|foreground|run)\b/
 // These names go into YAML, commands and node names without quoting.
 const NAME = /^\w[\w.-]*$/
 
-/** Reads the files in `listed`, the value of COMPOSE_FILE. Without it, reads all Compose files: those for production first, then the default one. */
+/**
+ * Reads the files in `listed`, the value of COMPOSE_FILE. Without it, reads all Compose files: those for production
+ * first, then the default one. A file for CI counts only if there is no other.
+ */
 export async function findComposeFiles(
   files: ProjectFiles,
   project: BeamProject,
@@ -52,7 +56,7 @@ export async function findComposeFiles(
   const defaultFile = listed ? undefined : DEFAULT_FILES.find((name) => found.some(({ file }) => file === name))
   const rankOf = ({ file }: ProjectFile): number => (/prod/.test(file) ? 0 : file === defaultFile ? 1 : 2)
   const sorted = found.toSorted((one, other) => rankOf(one) - rankOf(other))
-  return await readEach(files, sorted, (each): ComposeFile => {
+  const all = await readEach(files, sorted, (each): ComposeFile => {
     const content = documentsIn(each, files)[0]?.content
     const services = fieldsOf(at(content, 'services'))
     return {
@@ -63,6 +67,16 @@ export async function findComposeFiles(
       networks: fieldsOf(at(content, 'networks')),
     }
   })
+  return listed ? all : withoutCi(all, files)
+}
+
+function withoutCi(all: ComposeFile[], files: ProjectFiles): ComposeFile[] {
+  const forCi = all.filter(({ file }) => FOR_CI.test(file))
+  if (forCi.length === all.length) return all
+  for (const { file, services } of forCi) {
+    if (services.length > 0) files.skip(file, 'it seems to be for CI. To use it, set COMPOSE_FILE')
+  }
+  return all.filter((each) => !forCi.includes(each))
 }
 
 interface ComposeContext {
@@ -116,7 +130,8 @@ function appServices(services: Fields, { file, files, project }: ComposeContext)
         commands.map((each) => each.replaceAll('$$', '$')),
       ),
     ]
-    const release = readRelease(files, project, { settings, dockerfiles: dockerfiles ?? builder?.dockerfiles })
+    const cookie = [containerSettings(file, { RELEASE_COOKIE: variables['RELEASE_COOKIE'] })]
+    const release = readRelease(files, project, { settings, cookie, dockerfiles: dockerfiles ?? builder?.dockerfiles })
     return { name, fields, variables, networks: networksOf(fields), release }
   })
 }

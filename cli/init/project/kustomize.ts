@@ -4,8 +4,8 @@ import type { YamlDocument } from './yaml.ts'
 
 /** What kustomize makes of a manifest in the overlays that include it. */
 export interface Kustomized {
-  /** The different namespaces. Undefined stands for an overlay that sets none. */
-  readonly namespaces: readonly unknown[]
+  /** The different namespaces, each with a file that sets it. Undefined stands for an overlay that sets none. */
+  readonly namespaces: readonly ({ readonly file: string; readonly value: unknown } | undefined)[]
   /** Whether the names of secrets in the cluster can differ from those in the manifest. */
   readonly renames: boolean
   /** Whether an overlay adds a prefix or suffix to all names, which lets environments share a namespace. */
@@ -35,15 +35,18 @@ export function createKustomizer(kustomizations: readonly YamlDocument[]): (file
     // So that a cycle ends.
     known.set(path, UNCHANGED)
     const overlays = including.map(({ by }) => ({
+      file: by.file,
       fields: fieldsOf(by.content),
       outer: kustomized(posix.dirname(by.file)),
     }))
-    const namespaces = overlays.flatMap(({ fields, outer }) =>
-      outer.namespaces.map((each) => each ?? fields['namespace']),
-    )
+    const namespaces = overlays.flatMap(({ file, fields, outer }) => {
+      const own = 'namespace' in fields ? { file, value: fields['namespace'] } : undefined
+      return outer.namespaces.map((each) => each ?? own)
+    })
+    const distinct = new Map(namespaces.map((each) => [each?.value, each]))
     const renames = overlays.some(({ fields, outer }) => outer.renames || RENAMING.some((key) => key in fields))
     const hasAffix = overlays.some(({ fields, outer }) => outer.hasAffix || AFFIXES.some((key) => key in fields))
-    const result = { namespaces: [...new Set(namespaces)].slice(0, MAX_NAMESPACES), renames, hasAffix }
+    const result = { namespaces: [...distinct.values()].slice(0, MAX_NAMESPACES), renames, hasAffix }
     known.set(path, result)
     return result
   }

@@ -1,4 +1,6 @@
 // What the settings of a project say about its nodes. Nothing is run, so it cannot tell which branch of a script applies.
+import { type ComparedSettings, compareSettings } from './compare-settings.ts'
+import { differ } from './disagreement.ts'
 import type { BeamProject } from './project.ts'
 import type { ProjectFile, ProjectFiles } from './project-files.ts'
 import { isOwnAddress, nameFlagsIn, valueOf } from './setting-values.ts'
@@ -14,7 +16,11 @@ export interface ReleaseSettings {
   readonly host: string | undefined
   /** Undefined if nothing says which kind of name the nodes have. */
   readonly names: 'long' | 'short' | undefined
+  /** Whether the files disagree about the host or the kind of name. Then the fields above are only a guess. */
+  readonly isNameDisputed: boolean
   readonly isIPv6: boolean
+  /** What each file says about the settings that several can have. */
+  readonly compared: ComparedSettings
   /** The files that set the cookie to something other than RELEASE_COOKIE. */
   readonly cookieFiles: readonly string[]
   /** Whether a flag passes RELEASE_COOKIE on. Only a Mix release needs none. */
@@ -29,6 +35,8 @@ export interface ReleaseSettings {
 interface ContainerSetup {
   /** Its variables and commands, from {@link containerSettings}. */
   readonly settings?: readonly ProjectFile[] | undefined
+  /** Its RELEASE_COOKIE, if `settings` omits that because the caller passes it on. It is only compared. */
+  readonly cookie?: readonly ProjectFile[]
   /** @default the project's Dockerfiles for production */
   readonly dockerfiles?: readonly ProjectFile[] | undefined
 }
@@ -85,8 +93,10 @@ const NAMES_NO_NODE = /\.config(\.src)?$|\.exs$/
 /** Reads the settings in the order in which they override each other: the image, the platform, the scripts, and the release's own files. */
 export function readRelease(files: ProjectFiles, project: BeamProject, setup: ContainerSetup = {}): ReleaseSettings {
   const dockerfiles = setup.dockerfiles ?? project.dockerfiles
-  const container = [...dockerfiles.map(imageSettings), ...(setup.settings ?? [])]
-  const launch = [...container, ...scriptSettings(files, container)]
+  const images = dockerfiles.map(imageSettings)
+  const platform = setup.settings ?? []
+  const scripts = scriptSettings(files, [...images, ...platform])
+  const launch = [...images, ...platform, ...scripts]
   const all = [...launch, ...project.settings]
   const filesWith = (pattern: RegExp): string[] => [
     ...new Set(all.filter(({ text }) => pattern.test(text)).map(({ file }) => file)),
@@ -96,18 +106,30 @@ export function readRelease(files: ProjectFiles, project: BeamProject, setup: Co
   const flags = naming.flatMap(nameFlagsIn)
   // If a script has several names, a fixed one is rarely that of the replicas.
   const flag = flags.findLast((each) => each.node.includes('$')) ?? flags.at(-1)
-  const variable = (name: string) =>
-    startedBy === 'mix' || startedBy === undefined ? valueOf(name, naming) : undefined
+  const readsNameVariables = startedBy === 'mix' || startedBy === undefined
+  const variable = (name: string) => (readsNameVariables ? valueOf(name, naming) : undefined)
   const written = variable('RELEASE_NODE') ?? flag?.node
   const node = written && resolved(written, naming)
   const host = /@(.*)/.exec(node ?? '')?.[1]
   const isConditional = (each: ProjectFile) =>
     CONDITION.test(each.text) && (/\bRELEASE_(NODE|DISTRIBUTION)=/.test(each.text) || nameFlagsIn(each).length > 1)
+  const withoutRel = dockerfiles.filter(buildsWithoutRel)
+  const compared = compareSettings({
+    container: [images, ...[...platform, ...(setup.cookie ?? [])].map((each) => [each])],
+    startup: [scripts, ...releaseLayers(project.settings)],
+    isUncertain: (each) =>
+      CONDITION.test(each.text) ||
+      (project.settings.includes(each) && (startedBy === 'command' || withoutRel.length > 0)),
+    readsNameVariables,
+  })
+  const isNameDisputed = differ(compared.host.claims) || differ(compared.mode.claims)
   return {
     startedBy,
     node,
     host,
     names: kindOf(variable('RELEASE_DISTRIBUTION') ?? flag?.kind, host),
+    isNameDisputed,
+    compared,
     isIPv6: filesWith(/-proto_dist inet6_/).length > 0,
     cookieFiles: filesWith(OWN_COOKIE),
     readsCookie: startedBy === 'mix' || filesWith(PASSED_COOKIE).length > 0,
@@ -115,6 +137,7 @@ export function readRelease(files: ProjectFiles, project: BeamProject, setup: Co
       /\bsync_nodes_(mandatory|optional|timeout)\b/.test(text),
     ),
     warnings: [
+      ...new Set(Object.values(compared).flatMap(({ warnings }) => warnings)),
       ...UNUSUAL.flatMap(([pattern, advice]) => {
         const found = filesWith(pattern)
         return found.length === 0 ? [] : `${found.join(' or ')} ${advice}`
@@ -125,12 +148,12 @@ export function readRelease(files: ProjectFiles, project: BeamProject, setup: Co
           ({ file }) =>
             `${file} has conditions, which init cannot evaluate. It may have read the wrong node name there.`,
         ),
-      ...(/@(127\.0\.0\.1|localhost)\b/.test(node ?? '')
+      ...(!isNameDisputed && /@(127\.0\.0\.1|localhost)\b/.test(node ?? '')
         ? ['The node name has a loopback address, which other hosts cannot reach.']
         : []),
-      ...dockerfiles
-        .filter(buildsWithoutRel)
-        .map(({ file }) => `${file} does not copy rel/, so its files have no effect. Copy it before mix release.`),
+      ...withoutRel.map(
+        ({ file }) => `${file} does not copy rel/, so its files have no effect. Copy it before mix release.`,
+      ),
       ...dockerfiles
         .filter(hasOldOtp)
         .map(
@@ -140,6 +163,14 @@ export function readRelease(files: ProjectFiles, project: BeamProject, setup: Co
       ...project.warnings,
     ],
   }
+}
+
+/** bin/server runs before env.sh. rebar3 ignores a vm.args beside a vm.args.src, and flags override sys.config. */
+function releaseLayers(settings: readonly ProjectFile[]): ProjectFile[][] {
+  const paths = new Set(settings.map(({ file }) => file))
+  const used = settings.filter(({ file }) => !NAMES_NO_NODE.test(file) && !paths.has(`${file}.src`))
+  const servers = used.filter(({ file }) => file.endsWith('/bin/server'))
+  return [servers, used.filter((each) => !servers.includes(each))]
 }
 
 function starterOf({ language }: BeamProject, launch: readonly ProjectFile[]): ReleaseSettings['startedBy'] {

@@ -18,8 +18,8 @@ export function nameFlagsIn({ file, text }: ProjectFile): { kind: string; node: 
     })
 }
 
-/** The last value that is assigned to a variable. `${NAME:-default}` keeps an earlier one. */
-export function valueOf(name: string, settings: readonly ProjectFile[]): string | undefined {
+/** The last value that is assigned to a variable. `${NAME:-default}` keeps an earlier or `inherited` one. */
+export function valueOf(name: string, settings: readonly ProjectFile[], inherited?: string): string | undefined {
   const assignment = new RegExp(String.raw`\b${name}=`, 'g')
   const ownDefault = new RegExp(String.raw`^\$\{${name}:?[-=](.*)\}$`)
   const values = settings.flatMap(({ text }) =>
@@ -28,7 +28,7 @@ export function valueOf(name: string, settings: readonly ProjectFile[]): string 
   return values.reduce<string | undefined>((earlier, value) => {
     const fallback = ownDefault.exec(value)?.[1]
     return fallback === undefined ? value : (earlier ?? fallback)
-  }, undefined)
+  }, inherited)
 }
 
 function valueAt(text: string, index: number): string {

@@ -1,6 +1,7 @@
 // Finds the project's Kubernetes workloads, and reads the labels, namespace and cookie secret that the controller's manifests need.
 import { type Fields, fieldsOf } from '../../../core/sources/kubernetes.ts'
 import type { Application } from './application.ts'
+import type { Claim } from './disagreement.ts'
 import { createKustomizer, isKustomization, type Kustomized } from './kustomize.ts'
 import { readEach, isGenerated, type ProjectFiles } from './project-files.ts'
 import { type PodEnvironment, readEnvironment, variableSourcesIn } from './pod-environment.ts'
@@ -15,7 +16,7 @@ export interface Workload {
   /** Whether it has the variables of a release, or the name of the project. */
   readonly isRelease: boolean
   /** Its namespaces in the overlays of kustomize. Empty if nothing sets one. */
-  readonly namespaces: readonly (string | undefined)[]
+  readonly namespaces: readonly Claim[]
   /** The labels of its pods, as a selector: `app=web`. */
   readonly selector: string | undefined
   readonly environment: PodEnvironment
@@ -101,7 +102,9 @@ function workloadIn(
   const name = literal(at(content, 'metadata', 'name'))
   const isNamedAlike =
     isNameOf(name, app) || listAt(pod, 'spec', 'containers').some(({ image }) => isImageOf(image, app))
-  const namespaces = overlays.namespaces.map((namespace) => namespace ?? at(content, 'metadata', 'namespace'))
+  const namespaces = overlays.namespaces.map(
+    (namespace) => namespace ?? { file, value: at(content, 'metadata', 'namespace') },
+  )
   const { secret } = environment
   return {
     file,
@@ -109,7 +112,9 @@ function workloadIn(
     title: name === undefined ? kind : `${kind} ${name}`,
     // A Job runs a task of the release, such as a migration.
     isRelease: kind !== 'Job' && (isNamedAlike || environment.names.some((each) => RELEASE_VARIABLE.test(each))),
-    namespaces: namespaces.every((each) => each === undefined) ? [] : namespaces.map(literal),
+    namespaces: namespaces.every(({ value }) => value === undefined)
+      ? []
+      : namespaces.map((each) => ({ ...each, value: literal(each.value) })),
     selector: selectorOf(fieldsOf(at(content, 'spec', 'selector') ?? at(pod, 'metadata', 'labels'))),
     environment,
     hasHostNetwork: at(pod, 'spec', 'hostNetwork') === 'true',

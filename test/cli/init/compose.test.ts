@@ -46,6 +46,20 @@ describe('rollcall init compose', () => {
     assert.match(merged.output, /docker compose -f compose\.yaml -f compose\.prod\.yaml up/)
   })
 
+  it('takes a file for CI only if there is no other, or if COMPOSE_FILE names it', async (t) => {
+    const text = compose({ runner: { image: 'shop' } })
+    const main = { ...PHOENIX, 'docker/compose.yaml': compose({ app: { image: 'shop' } }) }
+    for (const file of ['docker-compose.ci.yml', 'ci/compose.yaml', 'compose.prod-test.yaml']) {
+      const first = await init(t, { ...main, [file]: text })
+      assert.deepEqual(sourceOf(first), { dns: { query: 'app.' } })
+      assert.ok(first.output.includes(`${file}: it seems to be for CI`))
+      const named = await init(t, { ...main, [file]: text }, { env: { COMPOSE_FILE: `${file}:docker/compose.yaml` } })
+      const alone = await init(t, { ...PHOENIX, [file]: text })
+      for (const each of [named, alone]) assert.deepEqual(sourceOf(each), { dns: { query: 'runner.' } })
+    }
+    assert.ok(!isCompose(await init(t, { ...PHOENIX, 'compose.yaml': compose({}), 'compose.ci.yaml': text })))
+  })
+
   it('is not chosen for a database, a development shell, or an app that runs elsewhere', async (t) => {
     for (const other of [
       { 'compose.yaml': compose({}) },
