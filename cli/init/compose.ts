@@ -167,7 +167,8 @@ services:
 ${networks.map((network) => `      ${toFlowYaml(network)}: { aliases: [${alias}] }`).join('\n')}
     volumes:
       - ${name}:/var/lib/rollcall
-    # docker compose up waits for this check, so it must not depend on the cluster, as /readyz does. -Y off ignores a proxy.
+    # docker compose up waits for this check, so it must not depend on the cluster, as /readyz does.
+    # -Y off ignores a proxy.
     healthcheck:
       test: [CMD, wget, -q, -Y, "off", -O, /dev/null, "http://${HEALTH}/healthz"]
       interval: 5s

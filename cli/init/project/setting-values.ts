@@ -37,7 +37,10 @@ function valueAt(text: string, index: number): string {
   return (VALUE.exec(line)?.[0] ?? '').replaceAll('@release.', 'release.')
 }
 
-/** Whether the host in a node name is the address of its machine: `$(POD_IP)` in a manifest, `${POD_IP}` or `$(hostname -i)` in a script. */
+/**
+ * Whether the host in a node name is the address of its machine: `$(POD_IP)` in a manifest, `${POD_IP}` or
+ * `$(hostname -i)` in a script.
+ */
 export function isOwnAddress(host: string): boolean {
   return /^\$[({]?(\w{1,64}_)?IP(V?[46])?(_\w{1,64})?(:?-.*|\W*)$|\bhostname -i|\bfly-local-6pn\b/i.test(host)
 }
