@@ -5,6 +5,7 @@ import { fieldsOf } from '../../agent/config/yaml.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import { namingNotes } from './node-notes.ts'
 import type { InitOutput } from './output.ts'
+import { differ } from './project/disagreement.ts'
 import type { BeamProject } from './project/project.ts'
 import type { ReleaseSettings } from './project/release.ts'
 import { section } from './report.ts'
@@ -51,6 +52,7 @@ export function clientSteps({ directory, served, project, release }: ClientConte
     dockerfiles.length > 0 && `A Dockerfile must copy ${client} before it fetches the dependencies.`,
     clusterings.length > 0 && 'Remove the old clustering library once the nodes connect: docs/guides/migrating.md.',
     sources.some(usesPublicDns) && 'On this host, the dns source resolves only public names.',
+    ...new Set(Object.values(release.compared).flatMap(({ warnings }) => warnings)),
     ...release.cookieFiles.map((file) => `${file} sets the cookie. Each environment needs its own.`),
   ].filter((line) => line !== false)
   return {
@@ -134,15 +136,17 @@ function nameNotes(sources: readonly RawConfig[], project: BeamProject, release:
     basename === undefined
       ? 'Each node needs its own name, with a host that the others can reach.'
       : `Each node must be named ${basename}@<the host that the source lists>.`
-  const current = release.node === undefined ? [] : [`Compare that with the name in this project: ${release.node}`]
-  if (release.host !== undefined) return [rule, ...current]
+  const isKnown = release.node !== undefined && !release.isNameDisputed && !differ(release.compared.basename.claims)
+  const current = isKnown ? [`Compare that with the name in this project: ${release.node}`] : []
+  if (isKnown && release.host !== undefined) return [rule, ...current]
   // The basename may be a variable of the function, or other text that a script would evaluate.
   if (/[^\w-]/.test(basename ?? '')) return [rule, ...current]
   const startedBy = release.startedBy ?? 'mix'
   // vm.args.src can read a variable, but cannot run a command.
   const [host, where] =
     startedBy === 'relx' ? ['${NODE_IP}', 'the address in NODE_IP'] : [OWN_ADDRESS, "the machine's IPv4 address"]
-  const node = `${basename ?? project.release ?? 'app'}@${host}`
+  const releaseName = startedBy === 'mix' ? '<%= @release.name %>' : (project.release ?? 'app')
+  const node = `${basename ?? releaseName}@${host}`
   return [
     rule,
     ...current,

@@ -158,6 +158,14 @@ describe("the client's lines", () => {
     assert.ok((await init(t, { ...config, ...MIX })).output.includes('topology: "a\\#{b}"}'))
   })
 
+  it("state neither node name if the project's files disagree", async (t) => {
+    const project = { ...MIX, 'rel/env.sh.eex': 'export RELEASE_NODE=first@$IP' }
+    assert.match((await init(t, project, { sources: [DNS] })).output, /name in this project: first@/)
+    const { output } = await init(t, { ...project, 'rel/vm.args.eex': '-name second@$IP' }, { sources: [DNS] })
+    assert.match(output, /disagrees about the node name, in rel\/env\.sh\.eex.*rel\/vm\.args\.eex/)
+    assert.doesNotMatch(output, /first@|second@/)
+  })
+
   it('put no text into a script that a shell would evaluate', async (t) => {
     const { output } = await init(t, MIX, { sources: ['dns: { query: a.test, basename: "a$(id)" }'] })
     assert.doesNotMatch(output, /RELEASE_NODE/)
