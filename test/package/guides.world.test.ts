@@ -125,7 +125,8 @@ describe('Elixir releases form a cluster by following', {
     start(own, `${aws} ${JSON.parse(lineOf(page, /^ *CMD (.*)/m)).join(' ')}`)
     await until('the boot listener', async () => /name boot/.test(await ask(own, 'epmd -names')))
 
-    for (const host of hosts) start(host, 'app/bin/shop start')
+    const controller = lineOf(page, /`(ROLLCALL_CONTROLLER=\S+)`/)
+    for (const host of hosts) start(host, `${controller} app/bin/shop start`)
     await untilConnected(() => "app/bin/shop rpc 'IO.inspect(Node.list())'")
     const joinedAtBoot = "app/bin/shop rpc 'IO.inspect(:persistent_term.get(:rollcall_joined_at_boot, false))'"
     for (const host of hosts) assert.notEqual(await ask(host, joinedAtBoot), 'false\n')
