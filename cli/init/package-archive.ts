@@ -23,7 +23,6 @@ export interface PackageArchive {
 
 interface PackageManifest {
   readonly files: readonly string[]
-  readonly bin: { readonly rollcall: string }
   readonly [field: string]: unknown
 }
 
@@ -53,21 +52,28 @@ export function packDirectory(root: string, buildRoot: string): PackageArchive {
   const manifest: PackageManifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
   // These fields are for a clone, and name files that the package does not have.
   const { scripts: _scripts, devDependencies: _devDependencies, allowScripts: _allowScripts, ...shipped } = manifest
+  // A release may have a scope. A global install takes its directory from the name, and the guides use that path.
+  const unscoped = { ...shipped, name: 'rollcall' }
   const files = manifest.files.flatMap((name) => {
     const base = name === 'dist' ? buildRoot : root
     return pathsOf(base, name).map((path) => [path, readFileSync(join(base, path))] as const)
   })
-  const entries = [['package.json', Buffer.from(`${JSON.stringify(shipped, undefined, 2)}\n`)] as const, ...files].map(
+  const entries = [['package.json', Buffer.from(`${JSON.stringify(unscoped, undefined, 2)}\n`)] as const, ...files].map(
     ([path, content]): TarEntry => ({
       path: `package/${path}`,
       content,
-      mode: path === manifest.bin.rollcall ? 0o755 : 0o644,
+      mode: isScript(content) ? 0o755 : 0o644,
     }),
   )
   const tar = writeTar(entries)
   // The hash is taken before compression, whose output differs between versions of Node.js.
   const tag = `${VERSION}-${createHash('sha256').update(tar).digest('hex').slice(0, HASH_DIGITS)}`
   return { tag, file: `rollcall-${tag}.tgz`, bytes: gzipSync(tar) }
+}
+
+/** The content decides, because the modes of installed files depend on the package manager and the system. */
+function isScript(content: Buffer): boolean {
+  return content.toString('latin1', 0, 2) === '#!'
 }
 
 /** The files of one entry of `files` in package.json. None if it is missing: some images delete the documents of their packages. */

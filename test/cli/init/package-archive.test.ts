@@ -10,7 +10,7 @@ const MANIFEST = { name: 'rollcall', bin: { rollcall: 'dist/agent/cli.js' }, fil
 const LONG_PATH = `docs/${'deep/'.repeat(20)}é.md`
 const PACKAGE = {
   'package.json': JSON.stringify({ ...MANIFEST, scripts: { prepack: 'rm -r dist' }, devDependencies: { a: '1' } }),
-  'dist/agent/cli.js': 'x'.repeat(512),
+  'dist/agent/cli.js': '#!'.padEnd(512, 'x'),
   'dist/core/index.js': '',
   [LONG_PATH]: 'long',
   LICENSE: 'MIT',
@@ -33,10 +33,15 @@ test('tar reads the published files from the archive, and a package.json without
 
 test('the name of the archive changes with its content, and with nothing else', async (t) => {
   const { file, tag } = await pack(t, PACKAGE)
-  assert.match(tag, /^\d+\.\d+\.\d+-[0-9a-f]{12}$/)
+  assert.match(tag, /^\d+\.\d+\.\d+(-[\w.]+)?-[0-9a-f]{12}$/)
   assert.equal(file, `rollcall-${tag}.tgz`)
   assert.equal((await pack(t, PACKAGE, 1_000)).file, file)
   assert.notEqual((await pack(t, { ...PACKAGE, 'dist/core/index.js': ';' })).file, file)
+})
+
+test('a package that was published under a scope gives the same archive', async (t) => {
+  const scoped = { ...PACKAGE, 'package.json': JSON.stringify({ ...MANIFEST, name: '@acme/rollcall' }) }
+  assert.equal((await pack(t, scoped)).file, (await pack(t, PACKAGE)).file)
 })
 
 test('a copy of the command without the libraries gives no archive', async (t) => {
