@@ -5,12 +5,14 @@ import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import manifest from '../../package.json' with { type: 'json' }
+import { blocks, readDocument } from '../support/documents.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { describeInFullRun, isFull, itInFullRun } from '../support/suites.ts'
 import { copyClone } from './clone.ts'
 import { connectThreeNodes } from './first-cluster.ts'
 import { run } from './installed.ts'
 import { oldestNode, promisedNodes } from './nodes.ts'
+import { BUN, createProject, missingManagers, NPM_11, NPM_12 } from './package-managers.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const PEERS = join(ROOT, 'test/peers/node_modules')
@@ -91,12 +93,17 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
       assert.equal(await run(command, { cwd: await project(), bin }), `${manifest.version}\n`)
     })
 
-    itInFullRun('with npm pack', async () => {
-      const directory = await project()
-      await run(['npm', 'pack', address], { cwd: directory, bin })
-      await run(['npm', 'install', `./rollcall-${manifest.version}.tgz`], { cwd: directory, bin })
-      await checkProject(directory)
-    })
+    for (const manager of [NPM_11, NPM_12]) {
+      const name = `with the README's commands, on ${manager.name} with ignore-scripts`
+      itInFullRun(name, { skip: missingManagers() }, async (t) => {
+        const [commands = ''] = blocks(await readDocument('README.md'), 'sh')
+        const { directory, shell } = await createProject(t, manager)
+        for (const line of commands.match(/^npm .*/gm) ?? []) {
+          await shell(line.replace('git+<URL of this repository>', address))
+        }
+        await checkProject(directory)
+      })
+    }
 
     itInFullRun(
       'but not with npm install --global, which says what to do instead and leaves no files behind',
@@ -109,6 +116,24 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
         }
       },
     )
+  })
+
+  describe('says how to get the tarball', { skip: missingManagers() }, () => {
+    for (const manager of isFull ? [BUN, NPM_11] : [BUN]) {
+      it(`when the command runs, if ${manager.name} has skipped the build`, async (t) => {
+        const { shell } = await createProject(t, manager)
+        await shell(`${manager.add} ${address}`)
+        await assert.rejects(shell('node_modules/.bin/rollcall serve'), /is not built.*npm pack/)
+      })
+    }
+
+    it('when Bun is trusted to build it', async (t) => {
+      const { shell } = await createProject(t, BUN)
+      await assert.rejects(
+        shell(`npm_config_ignore_scripts=false bun add --trust ${address}`),
+        /Cannot build.*npm pack/,
+      )
+    })
   })
 
   describeInFullRun('takes the built package from the branch', () => {
