@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import manifest from '../../package.json' with { type: 'json' }
 import { missingPrograms } from '../support/programs.ts'
 
 const ROOT = new URL('../../', import.meta.url)
@@ -19,4 +20,12 @@ test('every action is pinned by its commit, with the version beside it: a tag ca
   const uses = lines.filter((line) => /\buses: (?!\.\/)/.test(line))
   assert.ok(uses.length > 5)
   for (const line of uses) assert.match(line, /uses: [\w/-]+@[0-9a-f]{40} # v\d+\.\d+\.\d+$/)
+})
+
+test("the Erlang client has the package's version and licence, because one tag publishes both", () => {
+  const read = (file: string) => readFileSync(new URL(`clients/erlang/rollcall/${file}`, ROOT), 'utf8')
+  for (const file of ['mix.exs', 'gleam.toml', 'src/rollcall.app.src']) {
+    assert.ok(read(file).includes(`"${manifest.version}"`), file)
+  }
+  assert.equal(read('LICENSE'), readFileSync(new URL('LICENSE', ROOT), 'utf8'))
 })

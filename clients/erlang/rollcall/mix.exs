@@ -9,9 +9,23 @@ defmodule Rollcall.MixProject do
       description: "Keeps a BEAM node connected to its cluster, using a rollcall discovery function",
       language: :erlang,
       erlc_options: [:debug_info],
-      deps: []
+      deps: [],
+      package: package()
     ]
   end
 
   def application, do: [extra_applications: [:crypto, :inets, :ssl], registered: [:rollcall_agent, :rollcall_join]]
+
+  # Hex derives the build tools from these files. Gleam uses one of those tools, so it needs no gleam.toml.
+  defp package do
+    [files: ["src", "mix.exs", "rebar.config", "LICENSE"], licenses: ["MIT"], links: links()]
+  end
+
+  # Only the release workflow knows the repository's URL.
+  defp links do
+    case System.get_env("ROLLCALL_SOURCE_URL") do
+      nil -> %{}
+      url -> %{"Source and guide" => url}
+    end
+  end
 end
