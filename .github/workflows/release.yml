@@ -1,11 +1,14 @@
-# Publishes the npm package, the image and the executables of a version, each with signed provenance. Starts when the tag of the version is
-# pushed, for example v1.2.3. CONTRIBUTING.md says what to set up once.
+# Publishes the npm package, the image and the executables of a version, each with signed provenance, and the Erlang
+# client. Starts when the tag of the version is pushed, for example v1.2.3. Every job can be rerun: it skips what is
+# already published. CONTRIBUTING.md says what to set up once.
 name: release
 on:
   push:
     tags: ['v*']
 
 permissions: {}
+
+concurrency: release-${{ github.ref_name }}
 
 jobs:
   test:
@@ -39,6 +42,25 @@ jobs:
         with:
           name: package
           path: out/
+          overwrite: true
+      # Only this copy has the scope. A tarball installs under its own name, so the release's must remain rollcall.
+      # With the access and the dist-tag in the manifest, publishing the first version by hand needs no flags.
+      - name: Pack a copy for the npm registry
+        env:
+          NPM_SCOPE: ${{ vars.NPM_SCOPE }}
+        run: |
+          mkdir registry
+          tar -xzf out/*.tgz -C registry
+          cd registry/package
+          npm pkg delete scripts devDependencies allowScripts
+          npm pkg set "name=${NPM_SCOPE:+@${NPM_SCOPE#@}/}rollcall" "gitHead=$GITHUB_SHA" publishConfig.access=public
+          if [[ $GITHUB_REF_NAME == *-* ]]; then npm pkg set publishConfig.tag=next; fi
+          npm pack --pack-destination ..
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with:
+          name: registry
+          path: registry/*.tgz
+          overwrite: true
 
   executable:
     strategy:
@@ -67,6 +89,7 @@ jobs:
         with:
           name: ${{ matrix.file }}
           path: out/
+          overwrite: true
 
   image:
     needs: [test, package, executable]
@@ -77,22 +100,29 @@ jobs:
       id-token: write
       attestations: write
     env:
-      TOKEN: ${{ github.token }}
+      GH_TOKEN: ${{ github.token }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - name: Name the image after this repository, in lower case
         run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}" >>"$GITHUB_ENV"
-      - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+      - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
       - name: Build and push the image for both architectures, with an SBOM
         id: push
         run: |
+          image=$IMAGE:${GITHUB_REF_NAME#v}
+          # A second build would move the version to another digest. An image that was never signed is replaced.
+          if gh attestation verify "oci://$image" --repo "$GITHUB_REPOSITORY" --source-digest "$GITHUB_SHA"; then
+            echo "$image is already published."
+            exit
+          fi
           docker buildx create --use
           docker buildx build --file infra/docker/Dockerfile --platform linux/amd64,linux/arm64 --sbom=true --provenance=false \
-            --tag "$IMAGE:${GITHUB_REF_NAME#v}" --push --metadata-file pushed.json .
+            --tag "$image" --push --metadata-file pushed.json .
           jq -r '"digest=" + ."containerimage.digest"' pushed.json >>"$GITHUB_OUTPUT"
       - name: Sign its provenance
+        if: steps.push.outputs.digest
         uses: actions/attest@a1948c3f048ba23858d222213b7c278aabede763 # v4.1.1
         with:
           subject-name: ${{ env.IMAGE }}
@@ -111,8 +141,13 @@ jobs:
     steps:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
+          pattern: '{package,rollcall-*}'
           path: out
           merge-multiple: true
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: registry
+          path: registry
       - name: Sign the provenance of all files
         uses: actions/attest@a1948c3f048ba23858d222213b7c278aabede763 # v4.1.1
         with:
@@ -127,12 +162,56 @@ jobs:
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: 24
-      - run: npm publish --provenance ./out/*.tgz
-      - run: gh release create "$GITHUB_REF_NAME" out/* --verify-tag --notes "See [CHANGELOG.md]($CHANGES)."
+      # Trusted publishing adds the provenance itself. If another commit has this version, npm refuses to publish.
+      - name: Publish to npm
+        run: |
+          package=$(tar -xzOf registry/*.tgz package/package.json | jq -r '.name + "@" + .version')
+          if [ "$(npm view "$package" gitHead 2>/dev/null)" = "$GITHUB_SHA" ]; then
+            echo "$package is already published."
+            exit
+          fi
+          npm publish ./registry/*.tgz
+      # The release remains a draft until it has all files, so a rerun never changes a published one.
+      - name: Publish the GitHub release
+        run: |
+          tag=$GITHUB_REF_NAME
+          prerelease=false
+          if [[ $tag == *-* ]]; then prerelease=true; fi
+          case $(gh release view "$tag" --json isDraft --jq .isDraft) in
+            false) echo "$tag is already published." && exit ;;
+            true) ;;
+            *) gh release create "$tag" --draft --verify-tag --notes "See [CHANGELOG.md]($CHANGES)." ;;
+          esac
+          gh release upload "$tag" out/* --clobber
+          gh release edit "$tag" --draft=false --prerelease="$prerelease"
         env:
           GH_REPO: ${{ github.repository }}
           GH_TOKEN: ${{ github.token }}
           CHANGES: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.ref_name }}/CHANGELOG.md
+
+  hex:
+    needs: image
+    runs-on: ubuntu-24.04
+    # It waits beside `publish`, so one approval covers both. It is a separate job because it runs mix.exs.
+    environment: release
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: erlef/setup-beam@54075bcc5e249e4758d363f27d099f55d843f124 # v1.24.1
+        with:
+          otp-version: '28'
+          elixir-version: '1.19'
+      - name: Publish to Hex
+        env:
+          HEX_API_KEY: ${{ secrets.HEX_API_KEY }}
+        run: |
+          : "${HEX_API_KEY:?is not set. Add this secret to the release environment, then rerun the job.}"
+          export ROLLCALL_SOURCE_URL=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/tree/$GITHUB_REF_NAME/clients/erlang
+          cd clients/erlang/rollcall
+          mix hex.info rollcall "${GITHUB_REF_NAME#v}" || mix hex.publish package --yes
 
   tag:
     needs: publish
