@@ -172,7 +172,7 @@ describe('the packed package', { skip: missing }, () => {
 })
 
 describe('the lock files', () => {
-  for (const directory of ['', 'test/', 'test/peers/', 'test/lab/sim/', 'infra/aws/']) {
+  for (const directory of ['', 'test/', 'test/peers/', 'test/peers/npm/', 'test/lab/sim/', 'infra/aws/']) {
     it(`${directory}package-lock.json has no registry URL, so that users can choose their own`, async () => {
       const { packages } = JSON.parse(await readFile(join(ROOT, `${directory}package-lock.json`), 'utf8'))
       const addresses = Object.values<{ resolved?: string }>(packages).flatMap(({ resolved }) => resolved ?? [])
