@@ -7,10 +7,13 @@ import type * as z from 'zod/mini'
 import type { $brand as hoisted } from '../../../zod/v4/core/core.cjs'
 /** @ts-ignore */
 import type { $brand as linked } from '../../../../../../../node_modules/zod/v4/core/core.cjs'
+/** @ts-ignore */
+import type { $brand as scoped } from '../../../../../../../../node_modules/zod/v4/core/core.cjs'
 import type { Found } from '../core/common/found.ts'
 
 // A unique symbol, so its type identifies a copy of zod. The entries of zod have the types of its CommonJS files.
 type Own = typeof z.core.$brand
+type Nearest = Found<typeof hoisted, Found<typeof scoped, Own>>
 
 /** What the schemas of every version have. */
 interface AnyVersion<Output> {
@@ -19,6 +22,6 @@ interface AnyVersion<Output> {
 }
 
 /** A schema of `zod/mini`, in the program's version. */
-export type Schema<Output> = [Found<typeof hoisted, Own>, Found<typeof linked, Own>] extends [Own, Own]
+export type Schema<Output> = [Nearest, Found<typeof linked, Own>] extends [Own, Own]
   ? z.ZodMiniType<Output>
   : AnyVersion<Output>

@@ -11,6 +11,8 @@ import type { Hono } from 'hono'
 import type Hoisted = require('../../../../hono')
 /** @ts-ignore */
 import type Linked = require('../../../../../../../../node_modules/hono')
+/** @ts-ignore */
+import type Scoped = require('../../../../../../../../../node_modules/hono')
 import type { Found } from '../../core/common/found.ts'
 import type { Bindings } from '../api/context.ts'
 
@@ -18,7 +20,8 @@ import type { Bindings } from '../api/context.ts'
 type Env = { Bindings: Pick<Bindings, keyof Bindings> }
 
 // `Hoisted` is the package beside rollcall. pnpm has rollcall's own copy there, and links the program's further up.
-type Nearest = Found<Hoisted.Hono<Env>, Hono<Env>>
+// It keeps a scoped rollcall one directory deeper, even under an alias, and then no package is beside it.
+type Nearest = Found<Hoisted.Hono<Env>, Found<Scoped.Hono<Env>, Hono<Env>>>
 type Programs = Hono<Env> extends Nearest ? Found<Linked.Hono<Env>, Nearest> : Nearest
 
 /**

@@ -30,10 +30,10 @@ after(() => Promise.all([remove(), rm(top, { recursive: true })]))
 
 const pinned = (alias) => tools.devDependencies[alias].replace('npm:', '')
 
-async function install(example, { packages = [], installer = NPM } = {}) {
+async function install(example, { packages = [], installer = NPM, rollcall = tarball } = {}) {
   const cwd = await mkdtemp(join(top, `${example}-`))
   await cp(join(root, 'examples', example), cwd, { recursive: true })
-  await run([...installer, tarball, ...packages], { cwd, bin })
+  await run([...installer, rollcall, ...packages], { cwd, bin })
   return cwd
 }
 
@@ -117,6 +117,15 @@ describe('examples/hono', { skip: missing }, () => {
       assert.equal(await run([TSC], { cwd, bin }), '')
     })
   }
+
+  it('compiles if pnpm has installed a scoped release under an alias', { skip: missingPrograms('pnpm') }, async () => {
+    const repack = 'tar -xzf "$0" && (cd package && npm pkg set name=@acme/rollcall) && tar -czf scoped.tgz package'
+    await run(['sh', '-c', repack, tarball], { cwd: top, bin })
+    const packages = [pinned('zod-oldest'), pinned('hono-newest')]
+    const cwd = await install('hono', { packages, installer: pnpm, rollcall: `rollcall@file:${top}/scoped.tgz` })
+    await writeFile(join(cwd, 'source.ts'), SCHEMA)
+    assert.equal(await run([TSC], { cwd, bin }), '')
+  })
 })
 
 describe('examples/core-loop', { skip: missing }, () => {
