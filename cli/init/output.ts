@@ -68,6 +68,9 @@ export function withArchive(first: InitOutput, directory: string, { file, bytes 
       `Cannot write ${path}: this rollcall is a single executable, or a copy of the command without the rest of the npm package.`,
       'Run init from the npm package instead, or build that file with the first command below.',
     ],
-    next: [`npm pack --pack-destination ${directory} git+<URL of the rollcall repository>`, ...first.next],
+    next: [
+      `npm pack --allow-git=all --ignore-scripts=false --pack-destination ${directory} git+<URL of the rollcall repository>`,
+      ...first.next,
+    ],
   }
 }

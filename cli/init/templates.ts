@@ -41,8 +41,8 @@ function stackFrom(app: string): Record<string, string> {
 /** The Erlang client as a package for Mix, rebar3 and Gleam. */
 function clientFiles(): Record<string, string> {
   const sources = readdirSync(new URL(`${CLIENT}/src/`, ROOT)).filter((name) => /\.(erl|app\.src)$/.test(name))
-  const paths = ['mix.exs', 'rebar.config', 'gleam.toml', ...sources.map((name) => `src/${name}`)]
-  return { LICENSE: read('LICENSE'), ...Object.fromEntries(paths.map((path) => [path, read(`${CLIENT}/${path}`)])) }
+  const paths = ['LICENSE', 'mix.exs', 'rebar.config', 'gleam.toml', ...sources.map((name) => `src/${name}`)]
+  return Object.fromEntries(paths.map((path) => [path, read(`${CLIENT}/${path}`)]))
 }
 
 /** The module that makes the client a child of a Gleam supervisor. */
