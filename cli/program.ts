@@ -131,7 +131,7 @@ function createProgram(exit: (code: number) => void): Command {
     .option(
       '--source <source>',
       "for lambda and worker: a source as in the config, such as 'ec2: { tags: { app: shop } }'; repeatable",
-      (text, earlier: readonly string[] = []) => [...earlier, text],
+      (text, earlier: readonly string[] | undefined) => [...(earlier ?? []), text],
     )
   command('agent', 'keep the nodes connected, as a controller or as a sidecar, until SIGTERM')
   command('once', 'run one round: query the sources, then connect and disconnect nodes').option(...state)

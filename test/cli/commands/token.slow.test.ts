@@ -12,7 +12,7 @@ describe('rollcall token keeps its default scopes, and names those that a node n
     ['in a topology without one', REGISTRY, ['--topology', 'jobs'], /scopes read, plan\. This token has them/],
     ['with an agent that registers', AGENT, [], /lacks register/],
     ['beside a broken config', 'a: "', [], /not compared.*line 1.*\n.*with a registry also register/],
-  ]) {
+  ] as const) {
     it(situation, async (t) => {
       const cwd = await directoryWith(t, { 'rollcall.yaml': config })
       const { code, stdout } = await runCli(['token', ...args], { cwd })

@@ -138,7 +138,7 @@ describe("the client's lines", () => {
     [MIX, /\{:rollcall, path: "rollcall-lambda\/client"\}/],
     [{ 'rebar.config': '{relx, [{release, {shop, "1"}, [shop]}]}.' }, /rollcall:child_spec/],
     [{ 'gleam.toml': 'name = "shop"' }, /cluster\.supervised/],
-  ]
+  ] as const
 
   it("are in the project's language, and the same for every environment", async (t) => {
     for (const [project, pattern] of LANGUAGES) {
