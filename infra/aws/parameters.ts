@@ -30,6 +30,7 @@ export async function withParameters<Args extends unknown[], Result>(
 
   async function refresh(): Promise<void> {
     readAt = Date.now()
+    // oxlint-disable-next-line no-restricted-properties -- the package does not export withTimeout
     const current = await readParameters(paths, { abortSignal: AbortSignal.timeout(REFRESH_TIMEOUT_MS) })
     if (Object.keys(current).every((name) => current[name] === values[name])) return
     handler = await createHandler({ ...env, ...current })
