@@ -11,7 +11,7 @@ import type { InitContext } from './platform.ts'
 import { readProject } from './project/project.ts'
 import { openProject } from './project/project-files.ts'
 import { readRelease } from './project/release.ts'
-import { section } from './report.ts'
+import { section, skippedNotes } from './report.ts'
 import { configWithSources, type FunctionHost, SOURCE_FLAG, strategyNotes } from './source-flag.ts'
 import { strategyNamed } from './strategies/table.ts'
 import { workerFiles } from './worker.ts'
@@ -30,18 +30,19 @@ export async function generateFunctionFiles(host: FunctionHost, context: Functio
   const { file, sources, env, flag } = context
   const files = openProject(context.directory)
   const project = await readProject(files, (module) => strategyNamed(module)?.library)
-  const target = { host, app: flag ?? project.name }
   const config =
     sources === undefined
       ? { raw: await readConfigFile(file), file }
-      : { raw: configWithSources(sources, target), file: SOURCE_FLAG }
+      : { raw: configWithSources(sources, { host, app: flag ?? project.name }), file: SOURCE_FLAG }
   const installation = { archive: await context.pack(), runsTypeScript: Boolean(process.features.typescript) }
   const generated = GENERATORS[host]({ ...config, env, flag, files }, installation)
   const { directory, served, ...deployment } = generated
   const unused = existsSync(file) ? [`${file} is not used, because of ${SOURCE_FLAG}.`] : []
-  const alternatives = sources === undefined ? strategyNotes(project.clusterings, target) : unused
+  // An --app that the user did not give would override the name of an existing deployment.
+  const alternatives = sources === undefined ? strategyNotes(project.clusterings, { host, app: flag }) : unused
   const notes = [
     ...(alternatives.length === 0 ? [] : [...alternatives, '']),
+    ...skippedNotes(files),
     ...deployment.notes,
     ...section('Warnings:', warningsOf(generated, config.file)),
   ]

@@ -6,7 +6,7 @@ import { type BeamProject, readProject } from './project/project.ts'
 import { openProject, type ProjectFiles } from './project/project-files.ts'
 import { readRelease } from './project/release.ts'
 import { findWorkloads, type Workload } from './project/workload.ts'
-import { clusteringNotes, section } from './report.ts'
+import { clusteringNotes, section, skippedNotes } from './report.ts'
 import { sourceFiles, unsetVariables } from './source-files.ts'
 import { choose, isForProduction } from './strategies/choose.ts'
 import { strategyNamed } from './strategies/table.ts'
@@ -66,13 +66,12 @@ export async function generateInitFiles(platform: InitPlatform | undefined, give
   const files = openProject(given.directory)
   const project = await readProject(files, (module) => strategyNamed(module)?.library)
   const { used, ...first } = await filesForPlatform(platform, { ...given, files, project })
-  const skipped = [...files.skipped].map(([file, reason]) => `${file}: ${reason}`)
   return {
     ...first,
     notes: [
       ...(project.directory === '' ? [] : [`init read the app in ${project.directory}.`]),
       ...clusteringNotes(project.clusterings, used),
-      ...section('Skipped:', skipped),
+      ...skippedNotes(files),
       ...first.notes,
     ],
   }

@@ -1,6 +1,7 @@
 // The notes that `rollcall init` prints: which clustering setups it found, which one it used, and what is left to fill in.
 import { isPlaceholder } from '../../core/config/text/placeholders.ts'
 import { type Clustering, describeClustering } from './project/clustering.ts'
+import type { ProjectFiles } from './project/project-files.ts'
 import { type ClusteringRank, isForProduction, rankOf } from './strategies/choose.ts'
 import type { FoundSource } from './strategies/translate.ts'
 
@@ -38,6 +39,12 @@ export function clusteringNotes(all: readonly Clustering[], used: Clustering | u
         ]
       : []),
   ]
+}
+
+/** Lists the files that were not read, each with the reason. */
+export function skippedNotes({ skipped }: ProjectFiles): string[] {
+  const lines = [...skipped].map(([file, reason]) => `${file}: ${reason}`)
+  return section('Skipped:', lines)
 }
 
 /** Lists the placeholders among a source's options and further values. */

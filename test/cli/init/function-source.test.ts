@@ -29,10 +29,8 @@ function projectWith(strategy, options) {
 /** The options of the command that init suggests, as a shell reads them. */
 function suggestedIn(output) {
   const [, words] = /^ {2}rollcall init (.*)/m.exec(output) ?? assert.fail(output)
-  const [host, , flag, , source] = execFileSync('sh', ['-c', `printf '%s\\n' ${words}`], { encoding: 'utf8' }).split(
-    '\n',
-  )
-  return { host, flag, sources: [source] }
+  const [host, , source] = execFileSync('sh', ['-c', `printf '%s\\n' ${words}`], { encoding: 'utf8' }).split('\n')
+  return { host, sources: [source] }
 }
 
 describe('init with --source', () => {
@@ -111,6 +109,11 @@ describe('init without --source', () => {
   it('names a strategy that a function cannot replace', async (t) => {
     const { output } = await init(t, projectWith('Cluster.Strategy.Gossip', ''))
     assert.match(output, /Gossip.*has no gossip source/)
+  })
+
+  it('names a file that it did not search for a strategy', async (t) => {
+    const { output } = await init(t, { ...MIX, ...REGISTRY, 'config/runtime.exs': '#'.repeat(2_000_000) })
+    assert.match(output, /Skipped:\n {2}config\/runtime\.exs/)
   })
 
   it('completes the config of "Try it locally" for each host', async (t) => {
