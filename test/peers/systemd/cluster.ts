@@ -7,7 +7,7 @@ import { pack } from '../../package/installed.ts'
 import { createNetwork } from '../../support/namespaces.ts'
 import { until } from '../../support/until.ts'
 import { COUNT_NODEDOWN, NODEDOWNS, type Peer, startEpmd, startErl } from '../erlang/erlang.ts'
-import { GUEST_ADDRESS, GUEST_HANG_MS, startGuest } from './guest.ts'
+import { GUEST_ADDRESS, GUEST_HANG_MS, startGuest } from '../guest/guest.ts'
 
 export type Cluster = Awaited<ReturnType<typeof startCluster>>
 

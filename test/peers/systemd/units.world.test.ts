@@ -6,8 +6,8 @@ import { createHash } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
 import { blocks, PLACEHOLDER, readDocument } from '../../support/documents.ts'
 import { missingPrograms } from '../../support/programs.ts'
+import { type Guest, missingGuest } from '../guest/guest.ts'
 import { APP, BOOT, type Cluster, COOKIE, startCluster } from './cluster.ts'
-import { type Guest, missingGuest } from './guest.ts'
 
 type Role = 'controller' | 'sidecar'
 
