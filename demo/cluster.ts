@@ -1,5 +1,4 @@
-// The processes of the demo: a discovery function, the nodes, and for Erlang nodes a controller. All of them listen on loopback only.
-import { spawnSync } from 'node:child_process'
+// The processes of the demo: a discovery function and the nodes. All of them listen on loopback only.
 import { randomUUID } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,6 +6,7 @@ import { join } from 'node:path'
 import { serveEpmd } from '../beam/epmd/server.ts'
 import { factOf } from '../core/common/excerpt.ts'
 import { agentConfig, functionConfig } from './configs.ts'
+import { startCompiler, startErlangNode } from './erlang.ts'
 import { startProbe } from './probe.ts'
 import { type DemoProgramOptions, type Program, startProgram } from './program.ts'
 
@@ -17,6 +17,10 @@ export interface NodeView {
   readonly pid?: number | undefined
   /** The names of the nodes that it says it is connected to. Absent if it does not respond. */
   readonly links?: readonly string[] | undefined
+  /** The number of peers that it had when its Erlang client's start returned. */
+  readonly peersAtStart?: number | undefined
+  /** The error that it reports for its calls to the discovery function. */
+  readonly failure?: string | undefined
 }
 
 /** The discovery function of the demo. */
@@ -25,8 +29,6 @@ export interface FunctionView {
   readonly pid?: number | undefined
   /** Absent until it listens. */
   readonly url?: string | undefined
-  /** The failure that an agent has logged for it since it last listened. */
-  readonly failure?: string | undefined
 }
 
 /** The name of the discovery function for {@link Cluster.kill} and {@link Cluster.endOf}. */
@@ -34,14 +36,12 @@ export const FUNCTION = 'function'
 
 /** Starts, kills and inspects the processes of the demo. No `start` waits for its process. */
 export interface Cluster {
-  /** Whether these are Erlang nodes, which a controller connects. JavaScript nodes are agents themselves. */
-  readonly isErlang: boolean
+  /** Compiles the Erlang client. If that fails, it returns the reason, and the nodes will be JavaScript. */
+  compileClient(): Promise<string | undefined>
   /** Starts the discovery function, unless it runs. It keeps the port of its first start. Returns its command. */
   startFunction(): string | undefined
   /** Starts a node. The discovery function must have listened before. */
   start(name: string): void
-  /** Starts the controller, unless it is running. Returns its command. */
-  startAgent(): string | undefined
   /** Kills a node or the function without a chance to leave, as in a crash. */
   kill(name: string): Promise<void>
   /** Asks each node for its connections. */
@@ -54,13 +54,12 @@ export interface Cluster {
 }
 
 const HOST = '127.0.0.1'
-const AGENT = 'agent'
+const COMPILER = 'compiler'
 const quiet = { debug() {}, info() {}, warn() {}, error() {} }
 const nodeOf = (name: string) => `${name}@${HOST}`
 
-/** Prepares the nodes `names`: Erlang nodes, or JavaScript nodes where there is no `erl`. Starts none of them. */
+/** Prepares the nodes `names`. Starts none of them. */
 export async function createCluster(names: readonly string[]): Promise<Cluster> {
-  const isErlang = spawnSync('erl', ['-version']).status === 0
   const directory = mkdtempSync(join(tmpdir(), 'rollcall-demo-'))
   process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
   // The nodes use no other epmd of this machine, and only they need the cookie.
@@ -68,8 +67,9 @@ export async function createCluster(names: readonly string[]): Promise<Cluster> 
   const cookie = randomUUID()
   const probe = await startProbe(nodeOf('demo'), cookie, epmd.port)
   const programs = new Map<string, Program>()
+  const loggedFailures = new Map<string, string>()
   let functionUrl: string | undefined
-  let failure: string | undefined
+  let isErlang = false
 
   /** Writes a config and runs `rollcall` with it. Returns the command. */
   function run(name: string, command: string[], config: string, onLog: Required<DemoProgramOptions>['onLog']): string {
@@ -81,20 +81,17 @@ export async function createCluster(names: readonly string[]): Promise<Cluster> 
     return `rollcall ${args.join(' ')} (pid ${program.pid})`
   }
 
-  function runAgent(name: string, node?: string): string {
-    if (functionUrl === undefined) throw new TypeError('An agent needs the URL of the discovery function.')
+  function start(name: string): void {
+    if (functionUrl === undefined) throw new TypeError('A node needs the URL of the discovery function.')
+    const settings = { node: nodeOf(name), cookie, epmdPort: epmd.port, functionUrl }
+    if (isErlang) {
+      programs.set(name, startErlangNode({ ...settings, directory }))
+      return
+    }
     const control = join(directory, `${name}.sock`)
-    return run(name, ['agent'], agentConfig({ node, cookie, epmdPort: epmd.port, functionUrl, control }), (entry) => {
-      if (entry['type'] === 'source_failed') failure = factOf(String(entry['msg']))
+    run(name, ['agent'], agentConfig({ ...settings, control }), (entry) => {
+      if (entry['type'] === 'source_failed') loggedFailures.set(name, factOf(String(entry['msg'])))
     })
-  }
-
-  function runErlang(name: string): void {
-    const address = ['-kernel', 'inet_dist_use_interface', '{127,0,0,1}']
-    // Otherwise `erl` starts an epmd daemon, which stays permanently if Ctrl-C has just freed the port.
-    const args = ['-noinput', '-start_epmd', 'false', '-name', nodeOf(name), '-setcookie', cookie, ...address]
-    const env = { ERL_EPMD_PORT: String(epmd.port), ERL_CRASH_DUMP_SECONDS: '0' }
-    programs.set(name, startProgram(args, { file: 'erl', env }))
   }
 
   function pidOf(name: string): number | undefined {
@@ -103,27 +100,35 @@ export async function createCluster(names: readonly string[]): Promise<Cluster> 
   }
 
   async function viewOf(name: string): Promise<NodeView> {
-    const links = pidOf(name) === undefined ? undefined : await probe.linksOf(nodeOf(name))
-    return { name, pid: pidOf(name), links: links && names.filter((peer) => links.includes(nodeOf(peer))) }
+    if (pidOf(name) === undefined) return { name }
+    const node = nodeOf(name)
+    const peersAtStart = isErlang ? await probe.peersAtStartOf(node) : undefined
+    const failure = isErlang ? await probe.failureOf(node) : loggedFailures.get(name)
+    const connected = await probe.linksOf(node)
+    const links = connected && names.filter((peer) => connected.includes(nodeOf(peer)))
+    return { name, pid: pidOf(name), links, peersAtStart, failure }
   }
 
   return {
-    isErlang,
+    async compileClient() {
+      const compiler = startCompiler(directory)
+      programs.set(COMPILER, compiler)
+      const failure = await compiler.failure()
+      isErlang = failure === undefined
+      return failure
+    },
 
     startFunction() {
       if (pidOf(FUNCTION) !== undefined) return undefined
       const port = functionUrl === undefined ? '0' : new URL(functionUrl).port
       return run(FUNCTION, ['serve', '--port', port], functionConfig(names.map(nodeOf)), ({ url }) => {
-        if (typeof url === 'string') [functionUrl, failure] = [url, undefined]
+        if (typeof url !== 'string') return
+        functionUrl = url
+        loggedFailures.clear()
       })
     },
 
-    start(name) {
-      if (isErlang) runErlang(name)
-      else runAgent(name, nodeOf(name))
-    },
-
-    startAgent: () => (isErlang && pidOf(AGENT) === undefined ? runAgent(AGENT) : undefined),
+    start,
 
     async kill(name) {
       await programs.get(name)?.kill()
@@ -131,7 +136,7 @@ export async function createCluster(names: readonly string[]): Promise<Cluster> 
 
     listNodes: () => Promise.all(names.map(viewOf)),
 
-    functionStatus: () => ({ pid: pidOf(FUNCTION), url: functionUrl, failure }),
+    functionStatus: () => ({ pid: pidOf(FUNCTION), url: functionUrl }),
 
     endOf: (name) => programs.get(name)?.end ?? 'never started',
 

@@ -13,8 +13,8 @@ export function functionConfig(nodes: readonly NodeName[]): string {
 
 /** What an agent needs to find and dial the nodes. */
 export interface AgentSettings {
-  /** The JavaScript node that the agent is. Absent for a controller. */
-  readonly node?: NodeName | undefined
+  /** The JavaScript node that the agent is. */
+  readonly node: NodeName
   readonly cookie: string
   readonly epmdPort: number
   readonly functionUrl: string
@@ -24,8 +24,9 @@ export interface AgentSettings {
 
 /** The config of `rollcall agent`. Its only source is the discovery function. */
 export function agentConfig({ node, cookie, epmdPort, functionUrl, control }: AgentSettings): string {
-  return `${node === undefined ? '' : `node: ${node}\n`}distribution:
-  beam: { mode: ${node === undefined ? 'controller' : 'member'}, cookie: ${cookie}, epmd: { port: ${epmdPort} } }
+  return `node: ${node}
+distribution:
+  beam: { mode: member, cookie: ${cookie}, epmd: { port: ${epmdPort} } }
 topologies:
   demo:
     interval: 1s

@@ -10,11 +10,13 @@ import { missing, playStory, stayLive } from './story.ts'
 
 const HELP = `npm run demo [-- --for 20s]
 
-Starts a discovery function, five Erlang nodes, and a controller that queries the function and connects the nodes. Kills and
-restarts a node, then kills the function, and asks the nodes whether they are still connected. After that, kill processes
-yourself and watch. Without Erlang the nodes are JavaScript. Everything listens on loopback only, on free ports.
+Starts a discovery function and five Erlang nodes, whose Erlang client queries the function and connects them.
+Kills and restarts a node, then kills the function, and asks the nodes whether they are still connected.
+Without Erlang the nodes are JavaScript. Everything listens on loopback only, on free ports.
 
-  --for <duration>  stop after this time
+In a terminal it then runs until Ctrl-C: open the status page, and kill processes yourself. Otherwise it exits.
+
+  --for <duration>  run for this long, with or without a terminal
   --help            print this help
 
 Exit codes: 0 success, or Ctrl-C; 1 the cluster did not form or stay up; 2 invalid arguments.
@@ -22,6 +24,8 @@ NO_COLOR turns colours off.
 `
 const NAMES = ['ada', 'bob', 'cyd', 'dee', 'eve']
 const TIME_IS_UP = 'the time is up'
+// Without a terminal, nobody ends a story that is stuck. One that works takes seconds, also on a busy machine.
+const STORY_TIMEOUT_MS = 120_000
 // Node fires a timer at once if it is longer than this, some 24 days.
 const MAX_TIMER_MS = 2 ** 31 - 1
 
@@ -40,9 +44,11 @@ async function main(args: string[]): Promise<number> {
   }
 }
 
-/** Plays the story, then watches the mesh until a signal or until `forMs` is over. */
+/** Plays the story. In a terminal, or with `forMs`, it then watches the mesh until a signal or the end of that time. */
 async function run(forMs: number | undefined): Promise<void> {
-  const signal = createEnding(forMs)
+  const hasTerminal = process.stdin.isTTY && process.stdout.isTTY
+  const staysLive = hasTerminal || forMs !== undefined
+  const signal = createEnding(staysLive ? forMs : STORY_TIMEOUT_MS)
   const ended = once(signal, 'abort')
   const cluster = await createCluster(NAMES)
   const screen = openScreen(process.stdout)
@@ -53,7 +59,7 @@ async function run(forMs: number | undefined): Promise<void> {
     try {
       await playStory(stage)
       hasRecovered = true
-      await stayLive(stage)
+      if (staysLive) await stayLive(stage)
     } catch (error) {
       if (!signal.aborted) throw error
     }

@@ -1,6 +1,5 @@
 // Runs one child process of the demo and parses its log.
 import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -11,9 +10,11 @@ export interface Program {
   readonly isRunning: boolean
   /** How the process ended, in words for a person: the signal, or the exit code with the last line of its log. */
   readonly end: string
+  /** Waits for the end of the process. Returns the last line of its log, unless its exit code is 0. */
+  failure(): Promise<string | undefined>
   /** Kills the process by SIGKILL, as in a crash. */
   kill(): Promise<void>
-  /** Stops the process by SIGTERM. Kills it if it still runs after 5 s. */
+  /** Stops `rollcall` by SIGTERM, and kills it if it still runs after 5 s. Kills any other program at once. */
   stop(): Promise<void>
 }
 
@@ -40,16 +41,21 @@ export function startProgram(args: readonly string[], { onLog, file, env }: Demo
     // By default a JavaScript node that serves epmd listens on every interface, as epmd does. The demo needs only loopback.
     env: { ...process.env, ERL_EPMD_ADDRESS: '127.0.0.1', ...env },
   })
-  const ended = once(child, 'exit')
+  // Unlike `exit`, `close` also waits for the rest of the log, and for the child processes of an Erlang node.
+  const ended = new Promise((resolve) => child.once('close', resolve))
   let lastLine = 'no log output'
+  child.on('error', ({ code, message }: NodeJS.ErrnoException) => {
+    lastLine = code === 'ENOENT' ? `${program} is not in the PATH` : message
+  })
   createInterface({ input: child.stderr }).on('line', (line) => {
     const entry = parseLog(line)
     lastLine = typeof entry?.['msg'] === 'string' ? entry['msg'] : line
     if (entry !== undefined) onLog?.(entry)
   })
   const kill = () => child.kill('SIGKILL')
-  process.once('exit', kill)
-  child.once('exit', () => process.off('exit', kill))
+  // This comes first, so that nothing writes to the demo's directory after its removal.
+  process.prependOnceListener('exit', kill)
+  child.once('close', () => process.off('exit', kill))
 
   return {
     pid: child.pid,
@@ -59,13 +65,18 @@ export function startProgram(args: readonly string[], { onLog, file, env }: Demo
     get end() {
       return child.signalCode ?? `exit code ${child.exitCode}, ${lastLine}`
     },
+    async failure() {
+      await ended
+      return child.exitCode === 0 ? undefined : lastLine
+    },
     async kill() {
       kill()
       await ended
     },
     async stop() {
       if (!this.isRunning) return
-      child.kill('SIGTERM')
+      // An Erlang node ignores SIGTERM while it boots, and has nothing to clean up.
+      child.kill(file === undefined ? 'SIGTERM' : 'SIGKILL')
       await Promise.race([ended, setTimeout(STOP_TIMEOUT_MS, undefined, { ref: false }).then(kill)])
       await ended
     },

@@ -2,6 +2,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { AnyCodeError } from '../core/common/error.ts'
 import { type Cluster, FUNCTION, type NodeView } from './cluster.ts'
+import { clientCall } from './erlang.ts'
 import type { Screen } from './screen.ts'
 
 /** What the story needs. */
@@ -17,15 +18,19 @@ export interface Stage {
 const POLL_MS = 100
 
 /**
- * Starts the discovery function, the nodes and the agent. Kills a node and starts it again, then kills the function. Rejects if running nodes
- * lost a connection to each other.
+ * Starts the discovery function and the nodes. Kills a node and starts it again, then kills the function. Rejects if a
+ * process does not start, or if running nodes lost a connection to each other.
  */
 export async function playStory(stage: Stage): Promise<void> {
-  await openFunction(stage)
-  await startNodes(stage)
-  await waitUntilConnected(stage, 'connected')
+  const isErlang = await compileClient(stage)
+  const url = await openFunction(stage)
+  const kind = isErlang
+    ? `Erlang nodes. Each calls ${clientCall(url)}`
+    : 'JavaScript nodes. Each has a built-in agent that queries the function'
+  await startNodes(stage, kind)
   await pause(stage)
   await killNode(stage)
+  if (isErlang) await tellPeersAtStart(stage)
   await pause(stage)
   await killFunction(stage)
 }
@@ -34,12 +39,9 @@ export async function playStory(stage: Stage): Promise<void> {
 export async function stayLive(stage: Stage): Promise<never> {
   const { cluster, screen } = stage
   startFunction(stage)
-  screen.tell('now kill -9 one of the pids yourself, and watch. Press Ctrl-C to exit')
+  screen.tell(`now open ${cluster.functionStatus().url}/ and kill -9 one of the pids yourself. Press Ctrl-C to exit`)
   for (;;) {
-    const nodes = await pollUntil(
-      stage,
-      (nodes) => stopped(nodes).length > 0 || startAgent(stage) || !hasFunction(stage),
-    )
+    const nodes = await pollUntil(stage, (nodes) => stopped(nodes).length > 0 || !hasFunction(stage))
     if (!hasFunction(stage)) {
       screen.tell(`the discovery function stopped: ${cluster.endOf(FUNCTION)}`)
       await pause(stage)
@@ -59,7 +61,18 @@ export function missing(nodes: readonly NodeView[]): string[] {
   })
 }
 
-async function openFunction(stage: Stage): Promise<void> {
+/** Returns whether the nodes will be Erlang nodes. */
+async function compileClient({ cluster, screen, signal }: Stage): Promise<boolean> {
+  signal.throwIfAborted()
+  screen.tell('preparing the Erlang client in clients/erlang')
+  const failure = await cluster.compileClient()
+  signal.throwIfAborted()
+  if (failure !== undefined) screen.tell(`the client cannot run here, so the nodes are JavaScript: ${failure}`)
+  return failure === undefined
+}
+
+/** Starts the discovery function, and returns its URL. */
+async function openFunction(stage: Stage): Promise<string> {
   const { cluster, screen } = stage
   startFunction(stage)
   await pollUntil(stage, () => cluster.functionStatus().url !== undefined || !hasFunction(stage))
@@ -68,20 +81,18 @@ async function openFunction(stage: Stage): Promise<void> {
     throw new AnyCodeError('not_healed', `The discovery function did not start: ${cluster.endOf(FUNCTION)}`)
   }
   screen.tell(`it lists the nodes at ${url}/v1/topologies/demo/members`)
+  screen.tell(`its status page is at ${url}/`)
+  return url
 }
 
-async function startNodes(stage: Stage): Promise<void> {
+async function startNodes(stage: Stage, kind: string): Promise<void> {
   const { cluster, names, screen } = stage
-  if (cluster.isErlang)
-    screen.tell(`starting ${names.length} plain Erlang nodes, which know nothing about rollcall or each other`)
-  else {
-    screen.tell('erl is not in the PATH, so the nodes are JavaScript. Install Erlang to see Erlang nodes')
-    screen.tell(`starting ${names.length} JavaScript nodes. Each has a built-in agent that queries the function`)
-  }
+  const startedAt = performance.now()
+  screen.tell(`starting ${names.length} ${kind}`)
   for (const name of names) cluster.start(name)
-  if (!cluster.isErlang) return
-  screen.show(await pollUntil(stage, haveResponded))
-  await pause(stage)
+  const [failed] = stopped(await pollUntil(stage, haveResponded))
+  if (failed !== undefined) throw new AnyCodeError('not_healed', `${failed} did not start: ${cluster.endOf(failed)}`)
+  await waitUntilConnected(stage, 'connected', startedAt)
 }
 
 async function killNode(stage: Stage): Promise<void> {
@@ -92,13 +103,23 @@ async function killNode(stage: Stage): Promise<void> {
   await recover(stage)
 }
 
+async function tellPeersAtStart(stage: Stage): Promise<void> {
+  const [first, ...peers] = await pollUntil(
+    stage,
+    ([node]) => node?.pid === undefined || node.peersAtStart !== undefined,
+  )
+  if (first?.peersAtStart === undefined) return
+  const count = `${first.peersAtStart} of ${peers.length} peers`
+  stage.screen.tell(`${first.name} had ${count} when start_link returned, which is when the rest of an app starts`)
+}
+
 async function killFunction(stage: Stage): Promise<void> {
   const { cluster, screen } = stage
   screen.tell(`killing the discovery function: kill -9 ${cluster.functionStatus().pid}`)
   await cluster.kill(FUNCTION)
-  // Until an agent has noticed, connections that stay prove nothing.
-  await pollUntil(stage, () => !startAgent(stage) && cluster.functionStatus().failure !== undefined)
-  screen.tell(`the agent logs: ${cluster.functionStatus().failure}`)
+  // Until a node has noticed, connections that stay prove nothing.
+  const witness = (await pollUntil(stage, (nodes) => nodes.some(hasFailure))).find(hasFailure)
+  screen.tell(`${witness?.name} reports: ${witness?.failure}`)
   const nodes = await requireConnected(stage)
   screen.tell('the cluster stays up: each node says that it is still connected to all the others')
   screen.show(nodes)
@@ -114,7 +135,7 @@ async function recover(stage: Stage): Promise<void> {
   screen.show(nodes)
   screen.tell(`restarting ${gone.join(' and ')}`)
   for (const name of gone) cluster.start(name)
-  await waitUntilConnected(stage, 'reconnected')
+  await waitUntilConnected(stage, 'reconnected', performance.now())
 }
 
 /** Asks the running nodes for a while, and rejects if two of them are not connected. Returns their last responses. */
@@ -130,15 +151,14 @@ function requireConnected(stage: Stage): Promise<NodeView[]> {
 }
 
 /** Waits until all nodes are connected. Restarts any process that exits meanwhile. */
-async function waitUntilConnected(stage: Stage, how: string): Promise<void> {
+async function waitUntilConnected(stage: Stage, how: string, startedAt: number): Promise<void> {
   const { cluster, screen } = stage
-  const startedAt = performance.now()
   for (;;) {
     startFunction(stage)
-    const nodes = await pollUntil(stage, (nodes) => {
-      startAgent(stage)
-      return stopped(nodes).length > 0 || missing(nodes).length === 0 || !hasFunction(stage)
-    })
+    const nodes = await pollUntil(
+      stage,
+      (nodes) => stopped(nodes).length > 0 || missing(nodes).length === 0 || !hasFunction(stage),
+    )
     if (missing(nodes).length === 0) {
       screen.tell(`${how} after ${Math.round(performance.now() - startedAt)} ms`)
       return screen.show(nodes)
@@ -158,14 +178,6 @@ function startFunction({ cluster, screen, signal }: Stage): void {
   if (command !== undefined) screen.tell(`starting the discovery function: ${command}`)
 }
 
-/** Starts the controller if it is not running. Returns whether it did. */
-function startAgent({ cluster, screen }: Stage): boolean {
-  const command = cluster.startAgent()
-  if (command !== undefined)
-    screen.tell(`starting a controller, which queries the function and connects the nodes: ${command}`)
-  return command !== undefined
-}
-
 /** Asks for the connections until `isReached` is true for them. */
 async function pollUntil({ cluster, signal }: Stage, isReached: (nodes: NodeView[]) => boolean): Promise<NodeView[]> {
   for (;;) {
@@ -181,5 +193,6 @@ async function pause({ screen, signal }: Stage): Promise<void> {
 }
 
 const hasFunction = ({ cluster }: Stage) => cluster.functionStatus().pid !== undefined
+const hasFailure = ({ failure }: NodeView) => failure !== undefined
 const haveResponded = (nodes: readonly NodeView[]) => nodes.every(({ pid, links }) => pid === undefined || links)
 const stopped = (nodes: readonly NodeView[]) => nodes.flatMap(({ name, pid }) => (pid === undefined ? [name] : []))

@@ -11,20 +11,22 @@ function createFakeCluster(alter = (nodes: NodeView[], _killed: readonly string[
   const killed: string[] = []
   const startOnce = (name: string) => (running.has(name) ? undefined : running.add(name) && `rollcall ${name}`)
   return {
-    isErlang: true,
+    compileClient: async () => undefined,
     startFunction: () => startOnce(FUNCTION),
     start: (name) => void running.add(name),
-    startAgent: () => startOnce('agent'),
     async kill(name) {
       running.delete(name)
       killed.push(name)
     },
     async listNodes() {
       const links = (name: string) => NAMES.filter((peer) => peer !== name && running.has(peer))
-      const nodes = NAMES.map((name) => (running.has(name) ? { name, pid: 4711, links: links(name) } : { name }))
+      const failure = running.has(FUNCTION) ? undefined : 'refused'
+      const nodes = NAMES.map((name) =>
+        running.has(name) ? { name, pid: 4711, links: links(name), peersAtStart: 2, failure } : { name },
+      )
       return alter(nodes, killed)
     },
-    functionStatus: () => ({ url: 'http://f', ...(running.has(FUNCTION) ? { pid: 4712 } : { failure: 'refused' }) }),
+    functionStatus: () => ({ url: 'http://f', pid: running.has(FUNCTION) ? 4712 : undefined }),
     endOf: () => 'exit code 1',
     end: async () => {},
   }
@@ -46,13 +48,24 @@ test('the demo says which nodes are missing, and which connections', () => {
   assert.deepEqual(missing(nodes), ['ada is not connected to bob', 'bob is not running'])
 })
 
-test('the demo starts the function, the nodes and the agent, then kills a node and the function', async () => {
+test('the demo starts the function and the nodes, then kills a node and the function', async () => {
   const stage = stageOf(createFakeCluster())
   await playStory(stage)
   assert.match(
     stage.told(),
-    /^starting the discovery function.*starting 3 plain Erlang nodes.*starting a controller.*connected after.*killing ada.*still connected.*restarting ada\nreconnected after.*killing the discovery function.*refused\nthe cluster stays up/s,
+    /starting the discovery function.*status page is at http:\/\/f\/.*starting 3 Erlang nodes.*connected after.*killing ada.*still connected.*restarting ada\nreconnected after.*killing the discovery function.*refused\nthe cluster stays up/s,
   )
+})
+
+test('the demo waits for the number of peers that the restarted node had at its start, and tells it as it is', async () => {
+  let polls = 0
+  const cluster = createFakeCluster((nodes) => {
+    if (stage.told().includes('reconnected')) polls++
+    return nodes.map((node) => ({ ...node, peersAtStart: polls < 2 ? undefined : 1 }))
+  })
+  const stage = stageOf(cluster)
+  await playStory(stage)
+  assert.match(stage.told(), /ada had 1 of 2 peers/)
 })
 
 for (const victim of ['ada', FUNCTION]) {
@@ -67,14 +80,14 @@ for (const victim of ['ada', FUNCTION]) {
   })
 }
 
-test('the demo says that the cluster stays up only after an agent has noticed the outage, and every node has responded since', async () => {
+test('the demo says that the cluster stays up only after a node has noticed the outage, and every node has responded since', async () => {
   let polls = 0
   const cluster = createFakeCluster((nodes, killed) => {
     if (killed.includes(FUNCTION)) polls++
+    if (polls < 2) return nodes.map((node) => ({ ...node, failure: undefined }))
     return nodes.map((node) => (polls === 3 ? { ...node, links: undefined } : node))
   })
-  const functionStatus = () => ({ ...cluster.functionStatus(), ...(polls < 2 && { failure: undefined }) })
-  await playStory(stageOf({ ...cluster, functionStatus }))
+  await playStory(stageOf(cluster))
   assert.equal(polls, 4)
 })
 
@@ -94,5 +107,5 @@ test('after its story the demo restarts a function that the user has killed', as
   for (const name of NAMES) cluster.start(name)
   const stage = stageOf(cluster, ending.signal)
   await assert.rejects(stayLive(stage), { name: 'AbortError' })
-  assert.match(stage.told(), /now kill.*the discovery function stopped: exit code 1\nstarting the discovery function/s)
+  assert.match(stage.told(), /now open.*the discovery function stopped: exit code 1\nstarting the discovery function/s)
 })
