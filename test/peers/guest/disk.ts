@@ -1,4 +1,4 @@
-// Builds the disk of a guest: Debian with systemd, sshd and Erlang, and this machine's Node.js and npm.
+// Builds the disk of a guest: Debian with systemd, sshd, Erlang and Docker, and this machine's Node.js and npm.
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { cp, mkdir, realpath, rename, rm, writeFile } from 'node:fs/promises'
@@ -19,6 +19,10 @@ const PACKAGES = [
   'curl',
   'libatomic1',
   'erlang-base',
+  'docker.io',
+  'docker-cli',
+  'docker-buildx',
+  'docker-compose',
 ]
 // These only cost time under emulation.
 const MASKED = ['timers.target', 'getty.target', 'ldconfig.service', 'systemd-logind.service']
@@ -26,25 +30,31 @@ const DRIVERS = '-m no -M no --include-modules=virtio_pci,virtio_blk,ext4'
 const CACHE = join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'rollcall-guest')
 const HERE = { cwd: import.meta.dirname, bin: dirname(process.execPath) }
 
-export interface DiskOptions {
-  /** The guest's IPv4 address, in a /24. */
-  readonly address: string
+/** What a test adds to the disk. */
+export interface DiskContents {
   /** A package to install globally. This machine's npm does that, because the guest cannot reach a registry. */
-  readonly tarball: string
+  readonly tarball?: string
+  /** Directories of this machine to copy, by their path in the guest. */
+  readonly copies?: Readonly<Record<string, string>>
 }
 
-/** Writes `disk`, `vmlinuz`, `initrd.img` and root's SSH `key` into `directory`. */
-export async function buildDisk(directory: string, { address, tarball }: DiskOptions): Promise<void> {
+/** Writes `disk`, `vmlinuz`, `initrd.img` and root's SSH `key` into `directory`. `address` is IPv4, in a /24. */
+export async function buildDisk(
+  directory: string,
+  address: string,
+  { tarball, copies = {} }: DiskContents,
+): Promise<void> {
   const root = join(directory, 'root')
   const there = { ...HERE, cwd: directory }
   await mkdir(root)
   await run(['tar', '--extract', '--numeric-owner', '--exclude=./dev/*', '-f', await debianFiles(), '-C', root], there)
   await configure(root, address)
-  await installNode(join(root, 'usr/local'), tarball)
+  if (tarball !== undefined) await installNode(join(root, 'usr/local'), tarball)
+  for (const [path, source] of Object.entries(copies)) await run(['cp', '--archive', source, join(root, path)], there)
   await run(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', 'key'], there)
   await cp(join(directory, 'key.pub'), join(root, 'root/.ssh/authorized_keys'))
   for (const name of ['vmlinuz', 'initrd.img']) await cp(join(root, name), join(directory, name), { dereference: true })
-  await run(['mke2fs', '-q', '-t', 'ext4', '-d', root, 'disk', '2G'], there)
+  await run(['mke2fs', '-q', '-t', 'ext4', '-d', root, 'disk', '6G'], there)
   await rm(root, { recursive: true })
 }
 
@@ -55,11 +65,14 @@ async function configure(root: string, address: string): Promise<void> {
     'resolv.conf': '',
     'ssh/sshd_config.d/guest.conf': 'UsePAM no\n',
     'systemd/system.conf': '[Manager]\nDefaultTimeoutStartSec=infinity\nDefaultTimeoutStopSec=infinity\n',
-    'systemd/network/guest.network': `[Match]\nType=ether\n[Network]\nAddress=${address}/24\nLinkLocalAddressing=no\n`,
+    // This must not match the links of containers, or networkd takes them off Docker's bridge.
+    'systemd/network/guest.network': `[Match]\nName=en*\n[Network]\nAddress=${address}/24\nLinkLocalAddressing=no\n`,
   }
   for (const [name, text] of Object.entries(files)) await writeFile(join(root, 'etc', name), text)
   const systemctl = (...args: string[]) => run(['systemctl', `--root=${root}`, ...args], HERE)
   await systemctl('enable', 'systemd-networkd')
+  // Docker then starts at the first `docker` command, through its socket, and costs the other tests no time.
+  await systemctl('disable', 'docker.service', 'containerd.service')
   await systemctl('mask', ...MASKED)
 }
 

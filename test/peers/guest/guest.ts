@@ -1,12 +1,12 @@
-// A virtual machine with real systemd. qemu emulates its CPU, so it needs no KVM, and everything in it is many times
-// slower. Its only link is to the bridge of a test network, whose hosts run programs at full speed.
+// A virtual machine with real systemd and Docker. qemu emulates its CPU, so it needs no KVM, and everything in it is
+// many times slower. Its only link is to the bridge of a test network, whose hosts run programs at full speed.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { promisify } from 'node:util'
 import { missingNamespaces, type Network } from '../../support/namespaces.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { until } from '../../support/until.ts'
-import { buildDisk } from './disk.ts'
+import { buildDisk, type DiskContents } from './disk.ts'
 
 export const GUEST_ADDRESS = '10.77.0.100'
 /** Only a guest that hangs reaches this limit, also on a busy machine. */
@@ -23,13 +23,11 @@ export interface Guest {
   stop(): Promise<void>
 }
 
-export interface GuestOptions {
+export interface GuestOptions extends DiskContents {
   /** A directory for the disk. */
   readonly directory: string
   /** An IPv4 network. Commands reach the guest from its first host. */
   readonly network: Network
-  /** The package to install globally. */
-  readonly tarball: string
 }
 
 const KERNEL_FLAGS = [
@@ -62,8 +60,8 @@ export function missingGuest(): string | false {
 }
 
 /** Builds and boots a guest. It ends with this process. */
-export async function startGuest({ directory: cwd, network, tarball }: GuestOptions): Promise<Guest> {
-  await buildDisk(cwd, { address: GUEST_ADDRESS, tarball })
+export async function startGuest({ directory: cwd, network, ...contents }: GuestOptions): Promise<Guest> {
+  await buildDisk(cwd, GUEST_ADDRESS, contents)
   await execute([...network.enterBridge, 'ip', 'tuntap', 'add', 'guest', 'mode', 'tap'])
   await execute([...network.enterBridge, 'ip', 'link', 'set', 'guest', 'master', 'br0', 'up'])
   const qemu = spawn('setpriv', ['--pdeathsig=KILL', ...network.enterBridge, ...QEMU], { cwd })
