@@ -30,8 +30,9 @@ export const FULL_ONLY: readonly string[] = [
   // Minutes of image builds, with buildah. The usual run has `docker compose config`.
   'test/peers/containers/image.world.test.ts',
   'test/peers/containers/compose.world.test.ts',
-  // Minutes in an emulated machine. The usual run has `systemd-analyze verify`.
+  // Minutes in an emulated machine. The usual run has `systemd-analyze verify` and `docker compose config`.
   'test/peers/systemd/units.world.test.ts',
+  'test/peers/containers/docker.world.test.ts',
 ]
 
 /** These run several clusters at once, so they have their own queue. */
@@ -43,6 +44,7 @@ export const CPU_BOUND: readonly string[] = [
   'test/infra/aws.world.test.ts',
   'test/lab/fuzz/fuzz.world.test.ts',
   'test/peers/systemd/units.world.test.ts',
+  'test/peers/containers/docker.world.test.ts',
 ]
 
 /** World tests that only compute. They run at the lowest priority, so they must not depend on a real timeout. */

@@ -2,7 +2,7 @@
 // Unlike Alpine, its C library is glibc, from this machine's Debian release, so this machine's Node.js and Erlang run in it.
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { cp, mkdir, readFile, realpath, rename, writeFile } from 'node:fs/promises'
+import { appendFile, cp, mkdir, readFile, realpath, rename, rm, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { run } from '../../package/installed.ts'
@@ -40,6 +40,15 @@ export async function writeBaseContext(directory: string): Promise<void> {
   await copyNpmSettings(root)
   await cp(await debianFiles(), join(directory, 'debian.tar'))
   await writeFile(join(directory, 'Dockerfile'), DOCKERFILE)
+}
+
+/** Fills npm's cache in the build context at `directory`, so that the image can install `tarball` without a network. */
+export async function cacheDependencies(directory: string, tarball: string): Promise<void> {
+  const prefix = join(directory, 'installed')
+  const cache = join(directory, 'root/root/.npm')
+  await run(['npm', 'install', '--global', '--no-audit', `--prefix=${prefix}`, `--cache=${cache}`, tarball], HERE)
+  await rm(prefix, { recursive: true })
+  await appendFile(join(directory, 'root/usr/local/etc/npmrc'), 'offline=true\n')
 }
 
 /** The image's npm uses this machine's registry and CA, so a build needs no extra flags behind a mirror. */

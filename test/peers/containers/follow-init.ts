@@ -24,6 +24,11 @@ export function composeLinesOf(output: string): string {
   return blockAfter(/ compose\.yaml\b.*:$/, output)
 }
 
+/** The `docker compose` commands among the next steps that `init` prints. */
+export function dockerCommandsOf(output: string): string[] {
+  return blockAfter(/^next:/, output).match(/^docker compose .*/gm) ?? []
+}
+
 /** The indented lines below the first line that matches and has any. */
 function blockAfter(heading: RegExp, output: string): string {
   const blocks = [...output.matchAll(/^(\S.*)\n((?: {2}.*\n)+)/gm)]
