@@ -117,11 +117,10 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     const startedAt = Date.now()
     for (const round of [0, 1]) await runRound(round, machines)
     await meshOf(peers)
-    const listed = await run(['env', `ROLLCALL_TOKEN=${token}`, `ROLLCALL_URL=${url}`, 'sh', '-c', check], {
-      cwd: directory,
-      bin,
-    })
-    assert.equal(listed.match(/^ {2}connected /gm).length, 4, listed)
+    const variables = [`ROLLCALL_TOKEN=${token}`, `ROLLCALL_URL=${url}`]
+    const runCheck = () => run(['env', ...variables, 'sh', '-c', check], { cwd: directory, bin })
+    // A registry is partial for its first ttl.
+    await assert.rejects(runCheck(), /web: unknown\n.*partial.*\nmembers(\n {2}connected .*){4}/)
 
     for (const { peer } of staying) await peer.evaluate(COUNT_NODEDOWN)
     for (let round = 2; round <= 6; round++) await runRound(round, staying)
@@ -132,6 +131,7 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     })
 
     for (const round of [8, 9]) await runRound(round, staying)
+    assert.match(await runCheck(), /^web: connected/)
 
     await stop()
     await writeNode(programs, startedAt + 10 * PERIOD_MS - Date.now())
