@@ -118,8 +118,8 @@ async function killFunction(stage: Stage): Promise<void> {
   screen.tell(`killing the discovery function: kill -9 ${cluster.functionStatus().pid}`)
   await cluster.kill(FUNCTION)
   // Until a node has noticed, connections that stay prove nothing.
-  const witness = (await pollUntil(stage, (nodes) => nodes.some(hasFailure))).find(hasFailure)
-  screen.tell(`${witness?.name} reports: ${witness?.failure}`)
+  const reporter = (await pollUntil(stage, (nodes) => nodes.some(hasFailure))).find(hasFailure)
+  screen.tell(`${reporter?.name} reports: ${reporter?.failure}`)
   const nodes = await requireConnected(stage)
   screen.tell('the cluster stays up: each node says that it is still connected to all the others')
   screen.show(nodes)
