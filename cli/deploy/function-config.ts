@@ -36,7 +36,7 @@ export function validateFunction(
   { file, store, ...host }: { file: string; store: string } & Pick<AppOptions, 'loaders' | 'transports' | 'ownerOf'>,
 ): void {
   if (auth === undefined) {
-    const advice = `To deploy a discovery function, add ${missingForFunction(topologies)}. Use auth: none to allow every caller.`
+    const advice = 'Add the entry that rollcall token prints, or use auth: none to allow every caller.'
     throw configError(file, [], `missing section auth. ${advice}`)
   }
   buildApp({ ...host, stores: { [store]: unopened }, topologies, auth, log: createConsoleLog('silent') })
@@ -46,16 +46,6 @@ export function validateFunction(
 export function scopeWarnings(config: FunctionConfig, file: string): string[] {
   const warn = createWarn(() => file)
   return registryWarnings(config, warn).map(({ message }) => message)
-}
-
-/** What a config without `auth` lacks for a discovery function. One written for an agent usually lacks a basename too, so one message names both. */
-function missingForFunction(topologies: FunctionConfig['topologies']): string {
-  const auth = 'the auth entry that rollcall token prints'
-  const nameless = Object.values(topologies)
-    .flatMap(({ sources }) => sources)
-    .find(({ takesBasename, options }) => takesBasename && options['basename'] === undefined)
-  if (nameless === undefined) return auth
-  return `${auth}, and basename: app (for nodes named app@<host>) to the ${nameless.id} source`
 }
 
 function unopened(): never {
