@@ -180,19 +180,26 @@ export function createSidecarConnection(options: SidecarConnectionOptions) {
     changes,
     drops,
 
-    /** Waits until the watcher has reported the end of each connection that is not in this list, with its reason. */
-    async untilReported(connected: readonly NodeName[]): Promise<void> {
-      const present = new Set(connected)
-      const ended = new Set([...links].filter((node) => !present.has(node)))
-      if (ended.size === 0) return
+    /**
+     * Calls `list`, then waits until the watcher has reported the end of each connection that the result lacks, with
+     * its reason. The result may also lack a peer that has connected meanwhile, so only earlier connections count.
+     */
+    async listReported(list: () => Promise<NodeName[]>): Promise<NodeName[]> {
+      const unreported = new Set(links)
       const done = new AbortController()
       const subscriber = ({ node }: LinkChange) => {
-        ended.delete(node)
-        if (ended.size === 0) done.abort()
+        unreported.delete(node)
+        if (unreported.size === 0) done.abort()
       }
       subscribers.add(subscriber)
-      await clock.sleep(REPORT_MS, done.signal)
-      subscribers.delete(subscriber)
+      try {
+        const connected = await list()
+        for (const node of connected) unreported.delete(node)
+        if (unreported.size > 0) await clock.sleep(REPORT_MS, done.signal)
+        return connected
+      } finally {
+        subscribers.delete(subscriber)
+      }
     },
 
     /** The creation of the node, which differs at each of its starts. Undefined before the first connection. */

@@ -154,11 +154,11 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   }
 
   async function list(): Promise<NodeName[]> {
-    const result = await run(config.list ?? ['erlang', 'nodes', 'connected'], [])
-    if (config.list === undefined) await sidecar.untilReported(namesOf(result))
+    const ask = async () => namesOf(await run(config.list ?? ['erlang', 'nodes', 'connected'], []))
+    const connected = await (config.list === undefined ? sidecar.listReported(ask) : ask())
     // No report takes the drops of connections that the cluster does not use.
-    else sidecar.drops.take([])
-    return namesOf(result).filter((node) => !names.includes(node))
+    if (config.list !== undefined) sidecar.drops.take([])
+    return connected.filter((node) => !names.includes(node))
   }
 
   /** Calls a custom `disconnect` for each peer. One that fails keeps its peer connected, which the leave reports. */
