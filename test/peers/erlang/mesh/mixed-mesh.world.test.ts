@@ -139,6 +139,8 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
     const isIdle = (agent: Agent) => {
       const plan = agent.plan()
       if (plan === undefined || plan.leave || plan.topologies.web?.sources.exec?.members !== all.length) return false
+      // A peer with a leave notice is neither dialled nor held, so only the state shows that it has no connection.
+      if (Object.values(plan.state.peers).some(({ linked }) => linked !== true)) return false
       return plan.connect.length + plan.disconnect.length + plan.hold.length === 0
     }
     await until('plans that want nothing', () => pendingDials === 0 && [...agents.values()].every(isIdle), {
