@@ -25,7 +25,8 @@ const RELEASE = `#!/bin/sh
 
 describe('infra/cron/cron.sh', {
   skip: missingPrograms('erl', 'elixir', 'curl'),
-  timeout: 300_000,
+  // This limits the sum of all tests. Each `rpc` boots a VM, which takes ten times as long beside the other test files.
+  timeout: 1_200_000,
 }, () => {
   async function serveSource(port: number, source: object, policy: object = FAST_REMOVAL) {
     const topologies = { web: { interval: '100ms', sources: [source], policy } }
