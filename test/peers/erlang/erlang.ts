@@ -62,6 +62,8 @@ export async function startEpmd(
   const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'] })
   epmds.add(child)
   await lineOf(child, child.stderr, /entering the main select/)
+  // The output of a few requests fills the pipe, so epmd would hang while this process is busy. It ignores SIGPIPE.
+  child.stderr.destroy()
   return {
     port,
     pid: child.pid ?? 0,

@@ -13,7 +13,7 @@ import { createFakeLog } from '../../../support/fakes.ts'
 import { type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { missingPrograms } from '../../../support/programs.ts'
-import { until } from '../../../support/until.ts'
+import { HANG_MS, until } from '../../../support/until.ts'
 
 const host = '127.0.0.1'
 const run = promisify(execFile)
@@ -35,6 +35,15 @@ async function start(t: TestContext, basename: string, epmdPort: number): Promis
   t.after(() => registration.close())
   return registration
 }
+
+test("the tests' epmd responds while the test process is blocked", { skip: missingPrograms('epmd') }, async (t) => {
+  const epmd = await startEpmd({ address: host })
+  t.after(() => epmd.stop())
+  for (let request = 0; request < 20; request++) {
+    const { status } = spawnSync('epmd', ['-port', String(epmd.port), '-names'], { timeout: HANG_MS })
+    assert.equal(status, 0)
+  }
+})
 
 suite('Our epmd and the real one', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
   let real: Epmd
