@@ -19,7 +19,10 @@ export interface Network {
    * number of dropped packets. Needs nft.
    */
   lose(way: { from?: Host; to?: Host; percent?: number }): () => number
-  /** Drops all packets between two groups of hosts. Returns a function that ends this. Needs nft. */
+  /**
+   * Drops all packets between two groups of hosts. Returns a function that ends this. Both happen for all pairs at
+   * once: if one pair is repaired later than the others, `global` disconnects healthy nodes. Needs nft.
+   */
   split(some: readonly Host[], others: readonly Host[]): () => void
   /** Arguments before a program that run it beside the bridge `br0`. The cable of the nth host is `veth<n>`. */
   readonly enterBridge: readonly string[]
@@ -66,11 +69,7 @@ export function createNetwork(count: number, family: 4 | 6 = 4): Network {
   try {
     createBridge(name)
     const hosts = Array.from({ length: count }, (_, index) => createHost(name, index + 1, family))
-    const lose = createLosses(name, hosts)
-    const split: Network['split'] = (some, others) => {
-      const rules = some.flatMap((a) => others.flatMap((b) => [lose({ from: a, to: b }), lose({ from: b, to: a })]))
-      return () => rules.forEach((heal) => heal())
-    }
+    const { lose, split } = createLosses(name, hosts)
     return { hosts, lose, split, enterBridge: ['ip', 'netns', 'exec', name], remove }
   } catch (error) {
     remove()
@@ -88,12 +87,16 @@ function createBridge(name: string): void {
   ip('-n', name, 'link', 'set', 'br0', 'up')
 }
 
+function macOf(number: number): string {
+  return `02:00:00:00:00:${number.toString(16).padStart(2, '0')}`
+}
+
 function createHost(name: string, number: number, family: 4 | 6): Host {
   const [namespace, cable] = [`${name}n${number}`, `veth${number}`]
   const address = family === 4 ? `10.77.0.${number}` : `fd00:77::${number}`
   // Without nodad, an IPv6 address cannot be used in its first second.
   const bound = family === 4 ? [`${address}/24`] : [`${address}/64`, 'nodad']
-  const mac = `02:00:00:00:00:${number.toString(16).padStart(2, '0')}`
+  const mac = macOf(number)
 
   function boot(): void {
     ip('netns', 'add', namespace)
@@ -117,22 +120,20 @@ function createHost(name: string, number: number, family: 4 | 6): Host {
 }
 
 /** The bridge drops the packets. Many kernels have no `tc netem`, but nft can drop packets at random too. */
-function createLosses(name: string, hosts: readonly Host[]): Network['lose'] {
-  const cableOf = (host: Host) => `"veth${hosts.indexOf(host) + 1}"`
+function createLosses(name: string, hosts: readonly Host[]): Pick<Network, 'lose' | 'split'> {
+  const numberOf = (host: Host) => hosts.indexOf(host) + 1
+  const cableOf = (host: Host) => `"veth${numberOf(host)}"`
   const nft = (...args: string[]) => ip('netns', 'exec', name, 'nft', ...args)
   const chain = ['bridge', name, 'forward']
   let isMade = false
 
-  return ({ from, to, percent = 100 }) => {
+  function addRule(...match: string[]): () => number {
     if (!isMade) {
       nft('add', 'table', 'bridge', name)
       nft('add', 'chain', ...chain, '{ type filter hook forward priority 0; }')
       isMade = true
     }
-    const source = from === undefined ? [] : ['iifname', cableOf(from)]
-    const target = to === undefined ? [] : ['oifname', cableOf(to)]
-    const lot = percent === 100 ? [] : ['numgen', 'random', 'mod', '100', '<', String(percent)]
-    const added = nft('--echo', '--handle', 'add', 'rule', ...chain, ...source, ...target, ...lot, 'counter', 'drop')
+    const added = nft('--echo', '--handle', 'add', 'rule', ...chain, ...match, 'counter', 'drop')
     const [, handle = ''] = /# handle (\d+)/.exec(added) ?? []
     return () => {
       const rule = nft('--handle', 'list', 'chain', ...chain)
@@ -141,6 +142,34 @@ function createLosses(name: string, hosts: readonly Host[]): Network['lose'] {
       nft('delete', 'rule', ...chain, 'handle', handle)
       return Number(/counter packets (\d+)/.exec(rule ?? '')?.[1])
     }
+  }
+
+  /** An ARP lookup whose last request was dropped would fail new connections for up to a second after a repair. */
+  function resolveNeighbours(host: Host, neighbours: readonly Host[]): void {
+    const commands = neighbours.map(
+      (other) => `neigh replace ${other.address} lladdr ${macOf(numberOf(other))} dev eth0 nud reachable\n`,
+    )
+    const options = { input: commands.join(''), env: { ...process.env, PATH } }
+    execFileSync('ip', ['-n', `${name}n${numberOf(host)}`, '-batch', '-'], options)
+  }
+
+  return {
+    lose({ from, to, percent = 100 }) {
+      const source = from === undefined ? [] : ['iifname', cableOf(from)]
+      const target = to === undefined ? [] : ['oifname', cableOf(to)]
+      const lot = percent === 100 ? [] : ['numgen', 'random', 'mod', '100', '<', String(percent)]
+      return addRule(...source, ...target, ...lot)
+    },
+    split(some, others) {
+      const wayOf = (from: Host, to: Host) => `${cableOf(from)} . ${cableOf(to)}`
+      const ways = some.flatMap((a) => others.flatMap((b) => [wayOf(a, b), wayOf(b, a)]))
+      const removeRule = addRule(`iifname . oifname { ${ways.join(', ')} }`)
+      return () => {
+        for (const host of some) resolveNeighbours(host, others)
+        for (const host of others) resolveNeighbours(host, some)
+        removeRule()
+      }
+    },
   }
 }
 
