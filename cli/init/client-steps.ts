@@ -31,6 +31,7 @@ interface ClientSettings {
 
 const OWN_ADDRESS = "$(hostname -i | grep -oE '[0-9]+([.][0-9]+){3}' | head -n1)"
 const POSITION = 'before every child that needs the cluster'
+const NO_REGISTRY = 'Without a registry source, the status is often unknown on this host: docs/guides/health.md#limits.'
 const LINES = { elixir: elixirLines, erlang: erlangLines, gleam: gleamLines }
 
 /** The files, notes and commands that connect the nodes of the function's first topology. */
@@ -51,6 +52,7 @@ export function clientSteps({ directory, served, project, release }: ClientConte
     others.length > 0 && `These lines are for the topology ${settings.topology}. Each node joins one topology.`,
     dockerfiles.length > 0 && `A Dockerfile must copy ${client} before it fetches the dependencies.`,
     clusterings.length > 0 && 'Remove the old clustering library once the nodes connect: docs/guides/migrating.md.',
+    !settings.registers && NO_REGISTRY,
     sources.some(usesPublicDns) && 'On this host, the dns source resolves only public names.',
     ...new Set(Object.values(release.compared).flatMap(({ warnings }) => warnings)),
     ...release.cookieFiles.map((file) => `${file} sets the cookie. Each environment needs its own.`),
