@@ -14,6 +14,12 @@ each entry runs.
 \`rollcall\` itself exports all of \`rollcall/client\` and \`rollcall/core\`.
 `
 
+interface Row {
+  readonly name: string
+  readonly kind: 'function' | 'value' | 'type'
+  readonly summary: string
+}
+
 /** The text of docs/reference/exports.md. Throws if an export has no JSDoc. */
 export function exportsPage(): string {
   const api = new API()
@@ -21,11 +27,12 @@ export function exportsPage(): string {
     const [project] = api.updateSnapshot({ openProjects: [join(ROOT, 'tsconfig.build.json')] }).getProjects()
     if (project === undefined) throw new TypeError('tsconfig.build.json is not a project.')
     const { checker, program } = project
+    const described = new Set<string>()
     const sections = entries().map(([entry, file]) => {
       const source = program.getSourceFile(file)
       const module = source && checker.getSymbolAtLocation(source)
       if (module === undefined) throw new TypeError(`${file} is not in tsconfig.build.json.`)
-      return sectionOf(entry, checker.getExportsOfModule(module), checker)
+      return sectionOf(entry, rowsOf(entry, checker.getExportsOfModule(module), checker), described)
     })
     return [HEAD, ...sections].join('\n')
   } finally {
@@ -44,8 +51,8 @@ function entries(): [string, string][] {
     ])
 }
 
-/** Functions and other values come before the types, each in alphabetical order. */
-function sectionOf(entry: string, symbols: readonly Symbol[], checker: Checker): string {
+/** The exports that are not deprecated, in alphabetical order. */
+function rowsOf(entry: string, symbols: readonly Symbol[], checker: Checker): Row[] {
   const rows = symbols.flatMap((symbol) => {
     const target = symbol.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol
     // An old name is deprecated where the entry exports it.
@@ -56,22 +63,34 @@ function sectionOf(entry: string, symbols: readonly Symbol[], checker: Checker):
       throw new TypeError(`${symbol.name} of ${entry} has no JSDoc. Add a sentence that says what it is.`)
     return { name: symbol.name, kind: kindOf(target, checker), summary }
   })
-  const lines = rows
-    .toSorted((a, b) => Number(a.kind === 'type') - Number(b.kind === 'type') || a.name.localeCompare(b.name, 'en'))
-    .map(({ name, kind, summary }) => `| \`${name}\` | ${kind} | ${summary} |\n`)
-  return `## \`${entry}\`\n\n| Export | Kind | Description |\n|---|---|---|\n${lines.join('')}`
+  return rows.toSorted((a, b) => a.name.localeCompare(b.name, 'en'))
 }
 
-function kindOf(symbol: Symbol, checker: Checker): string {
+/** Only names the exports that an earlier section describes. `described` has those lines, and gets the new ones. */
+function sectionOf(entry: string, rows: readonly Row[], described: Set<string>): string {
+  const fresh = rows.filter((row) => !described.has(lineOf(row)))
+  const repeated = rows.filter((row) => described.has(lineOf(row))).map(({ name }) => `\`${name}\``)
+  for (const row of fresh) described.add(lineOf(row))
+  const values = fresh.filter(({ kind }) => kind !== 'type').map(lineOf)
+  const types = fresh.filter(({ kind }) => kind === 'type').map(lineOf)
+
+  const paragraphs = [`## \`${entry}\`\n`, values.join('')]
+  if (types.length > 0) paragraphs.push('Types:\n', types.join(''))
+  if (repeated.length > 0) paragraphs.push(`Also, as above: ${repeated.join(', ')}.\n`)
+  return paragraphs.join('\n')
+}
+
+function lineOf({ name, kind, summary }: Row): string {
+  return `- \`${name}${kind === 'function' ? '()' : ''}\`: ${summary}\n`
+}
+
+function kindOf(symbol: Symbol, checker: Checker): Row['kind'] {
   const type = symbol.flags & SymbolFlags.Value ? checker.getTypeOfSymbol(symbol) : undefined
   if (type === undefined) return 'type'
-  const has = (kind: SignatureKind) => checker.getSignaturesOfType(type, kind).length > 0
-  if (has(SignatureKind.Construct)) return 'class'
-  return has(SignatureKind.Call) ? 'function' : 'value'
+  return checker.getSignaturesOfType(type, SignatureKind.Call).length > 0 ? 'function' : 'value'
 }
 
-/** The first sentence of a comment, for a table cell. */
 function firstSentence(comment: string): string {
   const text = comment.replaceAll(/\s+/g, ' ').trim()
-  return text.replace(/(?<=\.) .*/, '').replaceAll('|', '\\|')
+  return text.replace(/(?<=\.) .*/, '')
 }

@@ -87,16 +87,15 @@ ${sourceTable(ofSources.filter((option) => !isCommonInSource(option)))}`
 /** The text of docs/reference/sources.md, with its first table and the built-in sources of its first example regenerated. */
 export function sourcesPage(page: string): string {
   const rows = allOptions().kinds.map(({ path: [kind], schema: { description = '' } }) => {
-    const [text = '', replaced = ''] = description.slice(0, -1).split('. Replaces ')
-    const [lists = ''] = text.split('. ')
-    return `| \`${kind}\` | ${escape(lists)} | ${escape(replaced)} |\n`
+    const [lists = ''] = description.slice(0, -1).split('. ')
+    return `| \`${kind}\` | ${escape(lists)} |\n`
   })
   // An agent cannot query a registry, and `none` ends the example in its short form.
   const examples = Object.entries(SOURCES)
     .filter(([kind]) => kind !== 'registry' && kind !== 'none')
     .map(([kind, { example }]) => `      - ${kind}: ${example}\n`)
   return page
-    .replace(/(^\|.*\n)+/m, () => `| Source | What it lists | Replaces |\n|---|---|---|\n${rows.join('')}`)
+    .replace(/(^\|.*\n)+/m, () => `| Source | What it lists |\n|---|---|\n${rows.join('')}`)
     .replace(/(^ {6}- \w+: .*\n)+/m, () => examples.join(''))
 }
 
