@@ -31,7 +31,7 @@ export type { CallerInput as PlanInput, CallerTopology as PlanTopology }
 
 /**
  * Computes which nodes to connect to and which to disconnect from, with a reason for each. Pure: the same input gives the same output.
- * Pass the returned `state` to the next call, and `undefined` to the first. docs/design/architecture.md has the rules.
+ * Pass the returned `state` to the next call, and `undefined` to the first. docs/removal.md has the rules.
  * Throws `plan_contradiction` if the plan violates an invariant. The caller then keeps its old state and changes nothing.
  *
  * @example

@@ -67,21 +67,20 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'topologies.policy': 'When nodes are connected and disconnected.',
   'topologies.policy.disconnect': 'absent: disconnect nodes that stay missing from the sources. never: only connect.',
   'topologies.policy.grace':
-    "How long a node must be missing before removal. Raised to at least 3 periods (the interval or the source's TTL, whichever is longer). The default outlasts two typical DNS TTLs. A duration.",
-  'topologies.policy.misses': 'Raises `grace` to at least `misses` - 1 periods. Prefer `grace`.',
+    'How long a node must be missing before removal. At least 3 intervals or TTLs, so 3m with a TTL of 60 s. A duration.',
+  'topologies.policy.misses':
+    'How many fresh responses must lack a node before its removal, if more than 4. Prefer `grace`.',
   'topologies.policy.budget':
-    'The fraction of nodes that may be removed after `grace`, but at least one. If more are missing, the source may be broken, and they wait for `confirm`. Clusters of two or three always wait.',
+    'The fraction of nodes that may be removed after `grace`: by default 3 of 10. If more are missing, they wait for `confirm`.',
   'topologies.policy.limit':
     'If more than this fraction of connected nodes is missing, and more than `budget`, none is removed. 1 disables the limit.',
   'topologies.policy.confirm':
-    'The removal delay beyond `budget`. Raised to at least 10 periods. The default outlasts several deploys of a source. A duration.',
-  'topologies.policy.stale':
-    'How long a disconnected node is remembered while no source responds. The default outlasts most outages. A duration.',
-  'topologies.policy.drain':
-    "How long a leaving node keeps its connection. The default outlasts Kubernetes' 30 s grace period. A duration.",
+    'The longer removal delay, beyond `budget` and in clusters of two or three. At least 10 intervals or TTLs. A duration.',
+  'topologies.policy.stale': 'How long a disconnected node is remembered while no source responds. A duration.',
+  'topologies.policy.drain': 'How long a leaving node keeps its connection. A duration.',
   'topologies.policy.dialsPerRound': 'The maximum number of concurrent dials. A controller has no limit.',
   'topologies.policy.dialTimeout':
-    "The dial timeout. The default outlasts Erlang's 7 s net_setuptime. A controller raises it to at least 1m. A duration of at least 100ms.",
+    'The dial timeout. A controller raises it to at least 1m. A duration of at least 100ms.',
   'topologies.policy.halfLife': "The half-life of a failing peer's backoff. A duration of at least 1s.",
   'topologies.policy.maxWait':
     'The maximum backoff between two dials of a node, whatever the error. A duration of at least 100ms.',

@@ -1,4 +1,5 @@
-// The tunable rules of `plan()`, their defaults, and the reason for each default. docs/design/architecture.md explains how they work together.
+// The tunable rules of `plan()`, their defaults, and the reason for each default.
+// docs/removal.md explains how they work together.
 
 /** The rules of a topology for connecting and disconnecting. Durations are in ms. */
 export interface Policy {

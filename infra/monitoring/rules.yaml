@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/reference/monitoring.md says what to do for each. Load them with `rule_files` in prometheus.yml.
+# Alert rules for Prometheus. Load them with `rule_files` in prometheus.yml.
 groups:
   - name: rollcall
     rules:
@@ -109,7 +109,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: source {{ $labels.source }} of {{ $labels.topology }} is failing at the discovery function"
-          description: The function serves the source's last response for `stale` (1 hour).
+          description: The function serves the source's last response for `stale` (1 hour). Fix the source before then.
       - alert: RollcallClusterDegraded
         # Without a registry, each instance has only some of the reports.
         expr: max without (instance, status) (rollcall_function_health{status="degraded"}) == 1

@@ -48,10 +48,10 @@ test('the config in the Lambda variables of infra/README.md is valid', async () 
   assert.deepEqual(Object.keys(parseConfig(raw, { file: 'ROLLCALL_CONFIG', env: {} }).topologies), ['web'])
 })
 
-test('the server of docs/guides/function-deploy.md registers and lists a node, as docs/guides/function.md shows', {
+test('the server of docs/guides/function-deploy.md registers and lists a node, as docs/reference/api.md shows', {
   skip: missingPrograms('curl'),
 }, async (t) => {
-  const [page, overview] = await Promise.all([guide('function-deploy'), guide('function')])
+  const [page, quickstart] = await Promise.all([guide('function-deploy'), guide('quickstart')])
   const program = blocks(page, 'js').find((body) => body.startsWith('// server.js\n')) ?? assert.fail('no server.js')
   const directory = await mkdtemp(join(import.meta.dirname, 'example-'))
   t.after(() => rm(directory, { recursive: true }))
@@ -59,7 +59,7 @@ test('the server of docs/guides/function-deploy.md registers and lists a node, a
     .replace('rollcall/core', '../../../core/index.ts')
     .replace('rollcall/functions', '../../../functions')
   await writeFile(join(directory, 'server.ts'), entries.replace("functions/node'", "functions/node.ts'"))
-  const ROLLCALL_CONFIG = JSON.stringify(parse(blocks(overview, 'yaml')[0] ?? ''))
+  const ROLLCALL_CONFIG = JSON.stringify(parse(blocks(quickstart, 'yaml')[0] ?? ''))
   const child = spawn(process.execPath, [join(directory, 'server.ts')], {
     cwd: directory,
     env: { ...process.env, ROLLCALL_CONFIG, PORT: '0' },
@@ -68,10 +68,17 @@ test('the server of docs/guides/function-deploy.md registers and lists a node, a
   t.after(() => child.kill('SIGKILL'))
   const [line] = (await once(createInterface(child.stdout), 'line')) as [string]
   const { url } = JSON.parse(line) as { url: string }
-  const check = blocks(overview, 'sh').find((body) => body.startsWith('curl -X PUT')) ?? assert.fail('no check')
+  const [check] = blocks(await readDocument('docs/reference/api.md'), 'sh')
   const commands = check.replaceAll('http://127.0.0.1:8787', url)
   const { stdout } = await run('sh', ['-ec', commands])
   assert.match(stdout, /"members":\[\{"node":"app@10\.0\.0\.5","status":"up"/)
+})
+
+test("the core's example in docs/reference/api.md prints what it says", async () => {
+  const [example] = blocks(await readDocument('docs/reference/api.md'), 'js')
+  const program = example.replace('rollcall/core', import.meta.resolve('../../core/index.ts'))
+  const { stdout } = await run(process.execPath, ['--input-type=module', '--eval', program], { env: {} })
+  assert.equal(stdout, example.split('// ').at(-1))
 })
 
 test('the sidecar of docs/guides/aws.md does not stop the task when it exits, and has the name of its node', async () => {

@@ -45,7 +45,7 @@ export const EXCEPTIONS: readonly Exception[] = [
     guarantee: 'True reports',
     setups: ['cron per node'],
     reason:
-      'A job sees no node stop. If all its peers are delisted and their hosts vanish without `rollcall leave`, it may be cut off, so it fails until `confirm` has passed',
+      'If all other hosts are deleted without `rollcall leave`, the last job cannot tell that from a partition, and fails for about ten minutes',
     checks: ['quietSince', 'fine'],
     scenarios: ['scale to one and back'],
   },

@@ -34,14 +34,11 @@ describe('the alert rules and the dashboard', () => {
     await run('promtool', ['test', 'rules', 'rules.test.yaml'], { cwd: DIRECTORY })
   })
 
-  test('are in the monitoring reference, each with a next step', async () => {
-    const guide = await read('../../docs/reference/monitoring.md')
+  test('have a description for each alert, to which the manual refers', async () => {
     const { groups } = parse(await read('rules.yaml'))
-    const alerts = groups.flatMap(({ rules }) => rules.map(({ alert }) => alert))
-    assert.deepEqual(
-      [...guide.matchAll(/^\| `(Rollcall\w+)` \|/gm)].map(([, alert = '']) => alert).toSorted(),
-      alerts.toSorted(),
-    )
+    for (const { alert, annotations } of groups.flatMap(({ rules }) => rules)) {
+      assert.match(annotations.description, /\w\.$/, alert)
+    }
   })
 
   test('have queries that Prometheus can read, and a line of text for each panel', { skip }, async (t) => {

@@ -29,7 +29,7 @@ Object.assign(process.env, { npm_config_prefer_offline: 'true', npm_config_audit
 const ADDRESSES = ['10.77.0.4', '10.77.0.5', '10.77.0.6']
 const NODES = ADDRESSES.map((address) => `shop@${address}`)
 const NEEDS_ACCOUNT = /^npx (cdk|wrangler) /
-const [LOCAL_CONFIG] = blocks(await readDocument('docs/guides/function.md'), 'yaml')
+const [LOCAL_CONFIG] = blocks(await readDocument('docs/guides/quickstart.md'), 'yaml')
 
 const bin = dirname(process.execPath)
 const installed = await installPackage(bin)
@@ -39,7 +39,7 @@ after(installed.remove)
 async function init(host, { source, config }) {
   const cwd = await mkdtemp(join(installed.directory, '../project-'))
   if (config !== undefined) await writeFile(join(cwd, 'rollcall.yaml'), config)
-  const args = ['init', host, '--app', 'shop', ...(source === undefined ? [] : ['--source', source])]
+  const args = ['init', host, '--app', 'shop', ...[source ?? []].flat().flatMap((each) => ['--source', each])]
   const printed = await run(['npx', '--yes', '--package', installed.tarball, 'rollcall', ...args], { cwd, bin })
   const commands = linesBelow(printed, 'next:').filter((line) => !line.startsWith('#'))
   assert.ok(1 + commands.length <= 6, printed)
@@ -163,11 +163,17 @@ describe('six commands and the printed lines connect three Elixir releases throu
     await deployToLambda(t, { source: 'ec2: { tags: { app: shop } }' }, launchInstances)
   })
 
+  itInFullRun('on Lambda, with EC2 tags and a registry, as in the guide', async (t) => {
+    const guide = await readDocument('docs/guides/function-deploy.md')
+    const source = [...guide.matchAll(/--source '(.*?)'/g)].map(([, each]) => each)
+    await deployToLambda(t, { source }, (url) => Promise.all([launchInstances(url), createTable(url, 'leases')]))
+  })
+
   itInFullRun('on Lambda, with Cloud Map', async (t) => {
     await deployToLambda(t, { source: 'cloudmap: { namespace: prod, service: shop }' }, registerInstances)
   })
 
-  itInFullRun('on Lambda, with the registry of "Try it locally"', async (t) => {
+  itInFullRun('on Lambda, with the registry of the quickstart', async (t) => {
     await deployToLambda(t, { config: LOCAL_CONFIG }, (endpoint) => createTable(endpoint, 'leases'))
   })
 
@@ -179,7 +185,7 @@ describe('six commands and the printed lines connect three Elixir releases throu
     await deployToWorkers(t, { source: `dns: { query: shop.test, server: "${dnsdist.url}" }` })
   })
 
-  it('on Workers, with the registry of "Try it locally"', async (t) => {
+  it('on Workers, with the registry of the quickstart', async (t) => {
     await deployToWorkers(t, { config: LOCAL_CONFIG })
   })
 })

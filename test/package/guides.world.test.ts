@@ -23,6 +23,7 @@ const { directory, root, missing, remove } = installed
 after(remove)
 const PATH = [join(directory, 'node_modules/.bin'), bin, process.env['PATH']].join(':')
 const COOKIE = 'RELEASE_COOKIE=of-the-guides'
+const JOINED_AT_BOOT = "rpc 'IO.inspect(:persistent_term.get(:rollcall_joined_at_boot, false))'"
 
 const guide = (name: string) => readFile(join(root, `docs/guides/${name}.md`), 'utf8')
 const lineOf = (text: string, pattern: RegExp) => pattern.exec(text)?.[1] ?? assert.fail(`expected ${pattern}`)
@@ -34,8 +35,8 @@ async function buildRelease(name: string, page?: string, vmArgs = ''): Promise<s
   await mix('new', '.', '--app', name)
   await mix('release.init')
   if (page !== undefined) {
-    const lines = blocks(page, 'sh').find((block) => block.includes('export RELEASE_NODE')) ?? assert.fail()
-    await appendFile(join(cwd, 'rel/env.sh.eex'), lines)
+    const lines = blocks(page, 'sh').filter((block) => /export RELEASE_NODE|ROLLCALL_CONTROLLER/.test(block))
+    await appendFile(join(cwd, 'rel/env.sh.eex'), lines.join(''))
   }
   await appendFile(join(cwd, 'rel/vm.args.eex'), vmArgs)
   await mix('release', '--path', 'app')
@@ -50,6 +51,7 @@ async function startMachines(t: TestContext, { cwd, name, family }: { cwd: strin
   const type = family === 4 ? 'A' : 'AAAA'
   const records = [
     `${name}-rollcall.mesh ${type} ${own.address}`,
+    `rollcall ${type} ${own.address}`,
     ...hosts.map(({ address }) => `${name} ${type} ${address}`),
     ...network.hosts.map(({ address }, index) => `machine${index} ${type} ${address}`),
   ]
@@ -128,22 +130,23 @@ describe('Elixir releases form a cluster by following', {
     const controller = lineOf(page, /`(ROLLCALL_CONTROLLER=\S+)`/)
     for (const host of hosts) start(host, `${controller} app/bin/shop start`)
     await untilConnected(() => "app/bin/shop rpc 'IO.inspect(Node.list())'")
-    const joinedAtBoot = "app/bin/shop rpc 'IO.inspect(:persistent_term.get(:rollcall_joined_at_boot, false))'"
-    for (const host of hosts) assert.notEqual(await ask(host, joinedAtBoot), 'false\n')
+    for (const host of hosts) assert.notEqual(await ask(host, `app/bin/shop ${JOINED_AT_BOOT}`), 'false\n')
     assert.partialDeepStrictEqual(cloudMap.calls[0]?.input, { NamespaceName: 'mesh.internal', ServiceName: 'shop' })
   })
 
-  it('docs/guides/controller.md, with its systemd unit', async (t) => {
+  it('docs/guides/controller.md, with its systemd unit and a node that joins at boot', async (t) => {
     const page = await guide('controller')
-    const cwd = await buildRelease('app', page)
+    const cwd = await buildRelease('app', page, `-kernel net_setuptime ${PATIENT_S}\n`)
     const [config = ''] = blocks(page, 'yaml')
     const unit = await readFile(join(root, 'infra/systemd/controller.service'), 'utf8')
     await writeFile(join(cwd, 'rollcall.yaml'), config)
 
     const { own, hosts, start, ask, untilConnected } = await startMachines(t, { cwd, name: 'app', family: 4 })
-    for (const host of hosts) start(host, 'app/bin/app start')
+    const [late, ...early] = hosts
+    const startApp = `${lineOf(page, /`(ROLLCALL_CONTROLLER=\S+)`/)} app/bin/app start`
+    for (const host of early) start(host, startApp)
     const listPeers = "app/bin/app rpc 'IO.inspect(Node.list())'"
-    for (const host of hosts)
+    for (const host of early)
       await until('a node without connections', async () => (await ask(host, listPeers)) === '[]\n')
     assert.match(await ask(own, lineOf(page, /^npx (rollcall plan)/m)), /connect +app@10\.77\.0\.4/)
 
@@ -153,7 +156,11 @@ describe('Elixir releases form a cluster by following', {
     const state = lineOf(page, /Add `(agent: \{ state: .*?)`/).replace('/var', `${cwd}/var`)
     await writeFile(join(cwd, 'etc/rollcall/rollcall.yaml'), `${config}${state}\n`)
     start(own, lineOf(unit, /^ExecStart=(.*)/m).replace('/etc', 'etc'))
+    await until('the first connection', async () => (await ask(early[0], listPeers)) !== '[]\n')
+    await until('the boot listener', async () => /name boot/.test(await ask(own, 'epmd -names')))
+    start(late, startApp)
     await untilConnected(() => listPeers)
+    assert.notEqual(await ask(late, `app/bin/app ${JOINED_AT_BOOT}`), 'false\n')
     await ask(own, lineOf(page, /^npx (rollcall doctor)/m))
   })
 

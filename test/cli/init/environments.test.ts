@@ -30,7 +30,7 @@ describe('rollcall init keeps environments apart on Fly.io', () => {
     const lines = bootLinesOf(await init(t, { ...PHOENIX, ...FLY }))
     assert.ok(blocks(await readDocument('docs/guides/fly.md'), 'sh').includes(lines))
     const general = lines.replace('${FLY_APP_NAME}-rollcall.internal', '${ROLLCALL_CONTROLLER}')
-    assert.ok(blocks(await readDocument('docs/guides/boot.md'), 'sh').includes(general))
+    assert.ok(blocks(await readDocument('docs/guides/controller.md'), 'sh').includes(general))
   })
 
   it("by using the config of the app in --app, and never another app's query", async (t) => {

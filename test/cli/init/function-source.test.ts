@@ -10,7 +10,7 @@ import { ARCHIVE } from './projects.ts'
 
 const MIX = { 'mix.exs': 'def project, do: [app: :my_shop]' }
 const DNS = 'dns: { query: nodes.example.com }'
-const REGISTRY = { 'rollcall.yaml': blocks(await readDocument('docs/guides/function.md'), 'yaml')[0] }
+const REGISTRY = { 'rollcall.yaml': blocks(await readDocument('docs/guides/quickstart.md'), 'yaml')[0] }
 
 async function init(t, project, { host = 'lambda', ...options } = {}) {
   const directory = await directoryWith(t, project)
@@ -45,6 +45,12 @@ describe('init with --source', () => {
       const { sources } = await init(t, MIX, { sources: [text] })
       assert.deepEqual(sources, [{ dns: { query: 'nodes.example.com', basename: 'my_shop' } }], text)
     }
+  })
+
+  it('says that the status needs a registry, unless there is one', async (t) => {
+    const note = /Without a registry source, the status is often unknown/
+    assert.match((await init(t, MIX, { sources: [DNS] })).output, note)
+    assert.doesNotMatch((await init(t, MIX, { sources: [DNS, 'registry: {}'] })).output, note)
   })
 
   it('uses --app as the basename only of a source that needs one and has none', async (t) => {

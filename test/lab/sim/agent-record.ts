@@ -3,7 +3,7 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Plan, PlanInput } from '../../../core/plan/types.ts'
 
 /**
- * A record of what the sources answered to an agent, and of what the agent decided. It follows the rules in docs/design/architecture.md, and uses no
+ * A record of what the sources answered to an agent, and of what the agent decided. It follows the rules in docs/removal.md, and uses no
  * code of the core. Its counts are lower limits: the core may wait longer before a removal, but not shorter.
  */
 export interface AgentRecord {

@@ -3,7 +3,7 @@ import type { Scenario } from './scenario.ts'
 import type { SourceFault } from './source.ts'
 import type { Step } from './step.ts'
 
-/** The thresholds in docs/how-it-works.md. If a source is wrong for longer, a running member may be removed. */
+/** The thresholds in docs/removal.md. If a source is wrong for longer, a running member may be removed. */
 export const THRESHOLDS = [
   /** Every source omits the node for longer than `grace`. */
   'grace',

@@ -11,7 +11,7 @@ import { silentSources } from './invariants/silent-sources.ts'
 import { run } from './run.ts'
 import { MINUTE, nodes, SECOND } from './step.ts'
 
-// These are defects, and the known limits in docs/caveats.md. If a new rule removes a limit, change its test.
+// These are defects, and the known limits in the manual. If a new rule removes a limit, change its test.
 describe('found by the simulator', () => {
   const SIX = nodes(6)
   const [, , N3] = SIX as [string, string, string]

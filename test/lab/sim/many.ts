@@ -15,7 +15,7 @@ test/lab/sim/invariants/. Without --from, the first seed is random; it is printe
 which have no agents.
 10000 seeds are more than 100,000 node-hours. A mesh has 3 to 20 nodes, or 50 in one seed of 100, and runs for 0.5 to 2.5 hours. One seed
 of 20 polls every 5 s, another one every 5 min, and the others every 30 s.
-A source may be wrong for longer than a threshold in docs/how-it-works.md. The members that this costs are no violation. The command prints
+A source may be wrong for longer than a threshold in docs/removal.md. The members that this costs are no violation. The command prints
 which thresholds were exceeded, for how long, and how many members each of them cost.
 The exit code is 1 if an invariant is violated (the command that runs the seed again is printed), or if more than 20% of the time is exempt.
 Ctrl-C stops the run and prints the results so far.

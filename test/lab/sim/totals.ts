@@ -67,7 +67,7 @@ export function createTotals(from: number): Totals {
       `minutes in which the mesh had to be complete: ${figure(checks.dueMinutes)} of ${figure(checks.minutes)}`,
       `hidden connections checked: ${figure(checks.hiddenLinks)}`,
       `removed nodes checked: ${figure(checks.removals)}; excused by a limit: ${figure(checks.excusedRemovals)}`,
-      `exempt: ${(100 * exemptShare()).toFixed(1)}% of the node-hours, in which a source is wrong for longer than a threshold of docs/how-it-works.md`,
+      `exempt: ${(100 * exemptShare()).toFixed(1)}% of the node-hours, in which a source is wrong for longer than a threshold of docs/removal.md`,
       ...THRESHOLDS.map(thresholdLine),
     ],
 

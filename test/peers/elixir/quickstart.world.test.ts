@@ -1,94 +1,60 @@
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
-import { mkdir, writeFile } from 'node:fs/promises'
+import { mkdir, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { runCli, startCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { blocks, readDocument } from '../../support/documents.ts'
-import { startEpmd } from '../erlang/erlang.ts'
+import { freePort } from '../../support/free-ports.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { until } from '../../support/until.ts'
+import { startEpmd } from '../erlang/erlang.ts'
 
 const run = promisify(execFile)
+const ROOT = join(import.meta.dirname, '../../..')
+const SHELLS = { elixir: 'iex', erlang: 'erl' }
 
-/** The part of the quickstart that differs between languages. */
-interface Language {
-  /** Also the language tag of its code blocks. */
-  readonly name: string
-  readonly program: string
-  /** Matches the commands that start its nodes. */
-  readonly starts: RegExp
-  /** Its comment marker, if the guide has an expression to type into the first node. */
-  readonly comment?: string
-  /** Writes the files that its nodes need. */
-  readonly prepare?: (directory: string, page: string) => Promise<void>
-}
-
-const LANGUAGES: readonly Language[] = [
-  { name: 'elixir', program: 'iex', starts: /^iex /, comment: '#' },
-  { name: 'erlang', program: 'erl', starts: /^erl /, comment: '%' },
-  { name: 'gleam', program: 'gleam', starts: / gleam run$/, prepare: createGleamProject },
-]
-
-/** Unlike that of `gleam new`, this project needs no package from Hex. */
-async function createGleamProject(directory: string, page: string): Promise<void> {
-  await mkdir(join(directory, 'src'))
-  await writeFile(join(directory, 'gleam.toml'), 'name = "app"\n')
-  await writeFile(join(directory, 'src/app.gleam'), blocks(page, 'gleam').join(''))
-}
-
-describe('docs/guides/quickstart.md connects two nodes with a controller', () => {
-  for (const { name, program, starts, comment, prepare } of LANGUAGES) {
-    test(`in ${name}`, { skip: missingPrograms('erl', program), timeout: 120_000 }, async (t) => {
-      const page = await readDocument('docs/guides/quickstart.md')
+describe('docs/guides/quickstart.md connects two nodes through a discovery function', { concurrency: true }, () => {
+  for (const [language, shell] of Object.entries(SHELLS)) {
+    test(`in ${language}`, { skip: missingPrograms('erl', shell), timeout: 600_000 }, async (t) => {
+      const port = String(await freePort())
+      const page = (await readDocument('docs/guides/quickstart.md')).replaceAll('8787', port)
       const commands = blocks(page, 'sh').flatMap((block) => block.trim().split('\n'))
-      const [config = ''] = blocks(page, 'yaml')
+      const [serve, status] = commands.flatMap((line) => /^npx rollcall (.*)/.exec(line)?.[1] ?? [])
+      const [startClient, listPeers, result] = blocks(page, language)[0].split('\n')
       const epmd = await startEpmd()
-      const directory = await temporaryDirectory({ 'rollcall.yaml': config })
+      const directory = await temporaryDirectory({ 'rollcall.yaml': blocks(page, 'yaml')[0] })
+      const cwd = directory.path
       const children: ChildProcess[] = []
       t.after(async () => {
-        for (const child of children) process.kill(-(child.pid ?? assert.fail()), 'SIGKILL')
+        for (const child of children) process.kill(-child.pid, 'SIGKILL')
         await Promise.all([epmd.stop(), directory.remove()])
       })
-      const env = { ERL_EPMD_PORT: String(epmd.port), ERL_AFLAGS: '-start_epmd false' }
 
-      await prepare?.(directory.path, page)
-      const printed: string[] = []
-      for (const [index, command] of commands.filter((line) => starts.test(line)).entries()) {
-        const child = spawn('sh', ['-c', command], {
-          cwd: directory.path,
-          detached: true,
-          env: { ...process.env, ...env },
-          stdio: ['pipe', 'pipe', 'inherit'],
-        })
+      await mkdir(join(cwd, 'node_modules'))
+      await symlink(ROOT, join(cwd, 'node_modules/rollcall'))
+      await startCli([serve, '--port', port], { cwd }).says(/serving/)
+      await run('sh', ['-c', commands.find((line) => line.includes('erlc'))], { cwd })
+
+      const env = { ...process.env, ERL_EPMD_PORT: String(epmd.port), ERL_AFLAGS: '-start_epmd false' }
+      for (const command of commands.filter((line) => line.startsWith(`${shell} `))) {
+        const child = spawn('sh', ['-c', command], { cwd, detached: true, env, stdio: ['pipe', 'pipe', 'inherit'] })
         children.push(child)
-        printed[index] = ''
-        child.stdout.setEncoding('utf8').on('data', (text: string) => (printed[index] += text))
+        child.stdin.write(`${startClient}\n`)
       }
-      assert.equal(children.length, 2)
-      await until('both nodes to be registered', async () => {
-        const { stdout } = await run('epmd', ['-port', String(epmd.port), '-names'])
-        return /name one .*name two |name two .*name one /s.test(stdout)
+      const [, second] = children
+      let printed = ''
+      second.stdout.setEncoding('utf8').on('data', (text: string) => (printed += text))
+
+      await until('the function to report a connected cluster', async () => {
+        const response = await fetch(`http://127.0.0.1:${port}/v1/topologies/web/health`)
+        const health = await response.json()
+        return health.status === 'connected' && health.members.length === 2
       })
-
-      const subcommands = commands.flatMap((line) => /^npx rollcall (.*?) *(?:#|$)/.exec(line)?.[1] ?? [])
-      assert.deepEqual(subcommands, ['plan', 'agent'])
-      const plan = await runCli(['plan'], { cwd: directory.path, env })
-      assert.equal(plan.code, 0, plan.stderr)
-      assert.match(plan.stdout, /two@127\.0\.0\.1/)
-      await startCli(['agent'], { cwd: directory.path, env }).says(/"type":"formed"/)
-
-      const [first] = children
-      if (comment === undefined) {
-        await until('the first node to print the second one', () => /two@127\.0\.0\.1/.test(printed[0] ?? ''))
-        return
-      }
-      const [typed = '', expected = ''] = blocks(page, name)[0]?.trim().split('\n') ?? []
-      first?.stdin?.write(`${typed}\n`)
-      await until(`${typed} to print what the guide says`, () =>
-        (printed[0] ?? '').includes(expected.replace(`${comment} `, '')),
-      )
+      second.stdin.write(`${listPeers}\n`)
+      await until(`${listPeers} to print what the guide says`, () => printed.includes(result.slice(2)))
+      assert.match((await runCli(status.split(' '), { cwd })).stdout, /^web: connected/)
     })
   }
 })

@@ -31,10 +31,11 @@ async function follow(guide: string, text: string): Promise<string> {
 
 /** Writes the guide's config, with a list of all nodes in place of DNS. */
 async function configure(role: Role): Promise<void> {
-  const example = await blockOf(role === 'controller' ? 'boot' : role, 'topologies', 'yaml')
+  const example = await blockOf(role, 'topologies', 'yaml')
   const config = example
     .replace(/dns: .*/, `static: { nodes: [${cluster.nodes().join(', ')}] }`)
     .replace(/boot@\S+/, BOOT)
+    .replace(/.* # delete this line if a node runs on this host\n/, '')
   const state = role === 'controller' ? 'agent: { state: /var/lib/rollcall/state.json }\n' : ''
   await guest.write(CONFIG, config + state)
 }
