@@ -3,6 +3,7 @@
 // while their source is *pending*.
 //
 // The same holds for a *late* response: one that waited in the queue while the connections could not be listed. Its source made no lookup meanwhile.
+import type { NodeName } from '../../core/model/node-name.ts'
 import type { Plan } from '../../core/plan/types.ts'
 import type { QueuedObservation, SourceId } from './inputs.ts'
 import type { AgentState, StepContext } from './state.ts'
@@ -39,17 +40,24 @@ export function markAllLate({ observations }: AgentState, { config, now }: StepC
 
 /** The disconnects of a plan, without those of the nodes that a pending or late source knows. */
 export function allowedDisconnects(state: AgentState, plan: Plan, context: StepContext): Plan['disconnect'] {
-  const outdated = [...state.observations.pending, ...lateSources(state, plan, context)].flatMap(
-    ({ topology, id }) => plan.state.topologies[topology]?.sources[id] ?? [],
-  )
-  return plan.disconnect.filter(
-    ({ node }) => !outdated.some(({ listed, missing }) => Object.hasOwn(missing, node) || listed.includes(node)),
-  )
+  const outdated = [...state.observations.pending, ...lateSources(state, plan, context)]
+  return plan.disconnect.filter(({ node }) => !isKnownTo(outdated, node, plan))
 }
 
-/** Whether this node may leave because the plan says so. The state of an earlier run may say that it is leaving, but it may have restarted since. */
+/**
+ * Whether this node may leave because the plan says so. The state of an earlier run may say that it is removed, but a
+ * pending source may have listed it again since.
+ */
 export function mayLeaveByPlan(state: AgentState, plan: Plan, context: StepContext): boolean {
-  return state.observations.hasResponse && lateSources(state, plan, context).length === 0
+  const { hasResponse, pending } = state.observations
+  return hasResponse && !isKnownTo(pending, state.self, plan) && lateSources(state, plan, context).length === 0
+}
+
+/** Whether one of these sources lists or listed a node. */
+function isKnownTo(sources: readonly SourceId[], node: NodeName, plan: Plan): boolean {
+  return sources
+    .flatMap(({ topology, id }) => plan.state.topologies[topology]?.sources[id] ?? [])
+    .some(({ listed, missing }) => Object.hasOwn(missing, node) || listed.includes(node))
 }
 
 /** A source that is watched sends nothing while nothing changes, so the wait must end by itself. The clock may have been set back. */

@@ -40,6 +40,8 @@ interface Scenario {
   leaving: readonly NodeName[]
   /** The source responds when this has resolved. */
   delay?: Promise<void>
+  /** The nodes of a second source, which responds at once. */
+  seeds?: readonly NodeName[]
   start(options?: { links?: readonly NodeName[] }): Promise<Run>
 }
 
@@ -66,7 +68,9 @@ async function scenarioOf(t: TestContext): Promise<Scenario> {
         }))
         return { source: id, at: now(), outcome: 'complete', members }
       })
-      const { config, loadSource } = configOf({ s: source }, { agent: { state: `${directory}/state.json` } })
+      const seeds = looking(async (_options, { source: id, now }) => complete(id, now(), scenario.seeds ?? []))
+      const sources = { s: source, ...(scenario.seeds && { seeds }) }
+      const { config, loadSource } = configOf(sources, { agent: { state: `${directory}/state.json` } })
       // Every dial fails, so the connections stay as the test sets them.
       const mesh = createFakeMesh(SELF, {
         async connect() {
@@ -218,6 +222,30 @@ for (const [leaving, disconnects, title] of [
     response.resolve()
     await scenario.clock.advance(START_MS)
     assert.deepEqual(made(), disconnects)
+  })
+}
+
+for (const [listed, leaves, title] of [
+  [[SELF, B, C], false, 'stays if the slower of two sources lists it again'],
+  [[B, C], true, 'leaves once both of two sources have responded without it'],
+] as const) {
+  test(`a node that was removed before its agent restarted ${title}`, async (t) => {
+    const hasLeft = ({ log }: Run) => log.lines.some((line) => line.includes('leaving the cluster'))
+    const scenario = await scenarioOf(t)
+    scenario.seeds = [B]
+    const first = await scenario.start({ links: [B, C] })
+    scenario.listed = [B, C]
+    await scenario.clock.advance(defaultPolicy.confirm + MINUTE_MS)
+    assert.equal(hasLeft(first), true)
+    await first.agent.stop()
+
+    const response = Promise.withResolvers<void>()
+    Object.assign(scenario, { listed, delay: response.promise })
+    const second = await scenario.start({ links: [B, C] })
+    assert.equal(hasLeft(second), false)
+    response.resolve()
+    await scenario.clock.advance(START_MS)
+    assert.equal(hasLeft(second), leaves)
   })
 }
 
