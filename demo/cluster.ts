@@ -40,8 +40,8 @@ export interface Cluster {
   compileClient(): Promise<string | undefined>
   /** Starts the discovery function, unless it runs. It keeps the port of its first start. Returns its command. */
   startFunction(): string | undefined
-  /** Starts a node. The discovery function must have listened before. */
-  start(name: string): void
+  /** Starts a node, by default with the cluster's cookie. The discovery function must have listened before. */
+  start(name: string, options?: { readonly cookie?: string }): void
   /** Kills a node or the function without a chance to leave, as in a crash. */
   kill(name: string): Promise<void>
   /** Asks each node for its connections. */
@@ -81,9 +81,9 @@ export async function createCluster(names: readonly string[]): Promise<Cluster> 
     return `rollcall ${args.join(' ')} (pid ${program.pid})`
   }
 
-  function start(name: string): void {
+  function start(name: string, options: { readonly cookie?: string } = {}): void {
     if (functionUrl === undefined) throw new TypeError('A node needs the URL of the discovery function.')
-    const settings = { node: nodeOf(name), cookie, epmdPort: epmd.port, functionUrl }
+    const settings = { node: nodeOf(name), cookie: options.cookie ?? cookie, epmdPort: epmd.port, functionUrl }
     if (isErlang) {
       programs.set(name, startErlangNode({ ...settings, directory }))
       return
