@@ -17,6 +17,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
+    # Enough for the full run on two cores, including the installs. CONTRIBUTING.md has the times.
     timeout-minutes: 180
     # .ci/run installs its programs on Debian. Some tests create network namespaces, which needs --privileged.
     container:
@@ -26,7 +27,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-          fetch-depth: 0 # a test runs a released commit
+          fetch-depth: 0 # some tests run a released commit
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: 24
