@@ -9,7 +9,7 @@ import { exportsPage } from './exports-page.ts'
 
 const HEAD = `# Configuration
 
-Commands read \`rollcall.yaml\`, \`rollcall.yml\` or \`rollcall.json\` in the current directory, or the file named by \`--config\`.
+Commands read \`rollcall.yaml\`, or [another file](cli.md#flags).
 \`rollcall config\` validates and prints it. The options below are generated from \`rollcall schema\`.
 
 ## Durations
@@ -34,8 +34,8 @@ topologies:
 
 A variable for \`nodes\`, \`hosts\`, \`allow\` or \`match\` may have [comments and bullets](sources.md#node-lists).
 
-Values lose invisible characters, surrounding spaces, and quotes around a variable's value. Cookies, the gossip \`secret\`, \`meta\`, plugin options and program
-arguments do not, because other programs read them too. A variable's value is never expanded again.
+Values are trimmed of spaces and invisible characters, and variables also of surrounding quotes. Cookies, the gossip \`secret\`, \`meta\`, plugin options and program
+arguments are not, because other programs read them too. A variable's value is never expanded again.
 
 ## YAML anchors
 

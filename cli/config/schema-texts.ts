@@ -69,14 +69,14 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'topologies.policy.grace':
     'How long a node must be missing before removal. At least 3 intervals or TTLs, so 3m with a TTL of 60 s. A duration.',
   'topologies.policy.misses':
-    'How many fresh responses must lack a node before its removal, if more than 4. Prefer `grace`.',
+    'How many fresh responses must lack a node before its removal. `grace` already takes 4, so only a higher value has an effect.',
   'topologies.policy.budget':
     'The fraction of nodes that may be removed after `grace`: by default 3 of 10. If more are missing, they wait for `confirm`.',
   'topologies.policy.limit':
     'If more than this fraction of connected nodes is missing, and more than `budget`, none is removed. 1 disables the limit.',
   'topologies.policy.confirm':
     'The longer removal delay, beyond `budget` and in clusters of two or three. At least 10 intervals or TTLs. A duration.',
-  'topologies.policy.stale': 'How long a disconnected node is remembered while no source responds. A duration.',
+  'topologies.policy.stale': 'How long a failing source\'s last list is still dialled and served. A duration.',
   'topologies.policy.drain': 'How long a leaving node keeps its connection. A duration.',
   'topologies.policy.dialsPerRound': 'The maximum number of concurrent dials. A controller has no limit.',
   'topologies.policy.dialTimeout':
@@ -87,9 +87,9 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'topologies.policy.reconnect':
     'Redial lost connections. If false, wait until a source drops and relists the node, or gives it a new id.',
   'topologies.policy.minPeers':
-    'How many connected peers make the topology formed (ready). A controller needs one node more. Default: 1 if a source lists another node, else 0.',
+    'How many connected peers make the topology formed (ready). With 2, that takes three nodes. Default: 1 if a source lists another node, else 0.',
   'topologies.policy.readiness':
-    'latched: stay ready after losing peers. live: ready only while formed. A controller is always live.',
+    'latched: stay ready after losing peers. live: ready only while formed. Not for a controller.',
   'topologies.policy.maxMembers': 'The maximum number of nodes per response. A longer response counts as partial.',
 
   'agent.listen':
