@@ -1,21 +1,6 @@
 // The OpenAPI document of the HTTP API. scripts/public.ts writes it to functions/public/openapi.json, so no host bundles this file.
-import * as z from 'zod/mini'
-import { nodeNameSchema } from '../../core/model/member-schema.ts'
-import { NODE_NAME } from '../../core/model/node-name.ts'
-import {
-  healthDocumentSchema,
-  listedMemberSchema,
-  membersDocumentSchema,
-  planDocumentSchema,
-  problemSchema,
-  registeredDocumentSchema,
-  topologiesDocumentSchema,
-} from '../../core/api/documents.ts'
-import { reportSchema } from '../../core/health/report.ts'
-import { stateSchema } from '../../core/plan/state-schema.ts'
-import { planRequestSchema } from './plan-request.ts'
+import { componentSchemas, NAMED, ref } from './openapi-schemas.ts'
 import { PROBLEMS, type ProblemCode } from '../http/problem.ts'
-import { registrationSchema } from './registry-routes.ts'
 
 /** Creates the OpenAPI 3.1 document of the HTTP API from the schemas that the code itself uses. */
 export function openapiDocument(): object {
@@ -222,20 +207,7 @@ export function openapiDocument(): object {
       },
     },
     components: {
-      schemas: {
-        Topologies: schema(topologiesDocumentSchema),
-        Member: schema(listedMemberSchema),
-        Members: schema(membersDocumentSchema),
-        Health: schema(healthDocumentSchema),
-        Report: schema(reportSchema),
-        PlanRequest: withReport(withState(schema(planRequestSchema))),
-        Plan: schema(planDocumentSchema),
-        // No pattern for node names: a stored state may have names that only an earlier version accepted.
-        State: schema(stateSchema, {}),
-        Registration: withReport(schema(registrationSchema)),
-        Registered: schema(registeredDocumentSchema),
-        Problem: schema(problemSchema),
-      },
+      schemas: componentSchemas(),
       securitySchemes: {
         token: { type: 'http', scheme: 'bearer', description: 'A token from `rollcall token`.' },
         tokenHeader: {
@@ -269,8 +241,6 @@ const REGISTRY_DENIALS: ProblemCode[] = [
   'store_unavailable',
 ]
 const TOPOLOGY = { name: 'topology', in: 'path', required: true, schema: { type: 'string' } }
-// The JSON Schema generator cannot translate a custom refinement.
-const NAMED = { pattern: NODE_NAME.source, maxLength: 255 }
 const NODE = { name: 'node', in: 'path', required: true, schema: { type: 'string', ...NAMED } }
 const PREFER = header(
   'Prefer',
@@ -295,34 +265,12 @@ const AGES = {
   'Rollcall-Age-Ms': { description: 'The same age in ms.', schema: { type: 'number' } },
 }
 
-// A state from another version, or for a node name that is no longer valid, is accepted too. It is then discarded with an event.
-const OTHER_STATE = {
-  type: 'object',
-  properties: { version: { type: 'number' }, self: { type: 'string' } },
-  anyOf: [{ properties: { version: { not: { const: 1 } } } }, { properties: { self: { not: NAMED } } }],
-}
-const STATE = {
-  description: 'The unchanged state of an earlier plan, or null for none. Discard it after a 400 or 413.',
-  anyOf: [ref('State'), { ...OTHER_STATE, required: ['version', 'self'] }, { type: 'null' }],
-}
-
-const LEAVE_NOTICES = {
-  description:
-    'Leave notices: how many ms ago each node announced that it is leaving the cluster, unless it has since announced that it is staying. These nodes are not dialled.',
-  type: 'object',
-  additionalProperties: { type: 'number' },
-}
-
 function header(name: string, description: string): object {
   return { name, in: 'header', description, schema: { type: 'string' } }
 }
 
 function query(name: string, description: string, values: object): object {
   return { name, in: 'query', description, schema: { type: 'string', ...values } }
-}
-
-function ref(name: string): object {
-  return { $ref: `#/components/schemas/${name}` }
 }
 
 function json(description: string, name: string, lines?: string): object {
@@ -377,25 +325,4 @@ function problems(...codes: ProblemCode[]): Record<string, object> {
       },
     ]),
   )
-}
-
-/** Describes `farewells` and `state` in full. The request schema leaves `state` to a later check. */
-function withState({ properties, ...request }: { properties?: object }): object {
-  return { ...request, properties: { ...properties, farewells: LEAVE_NOTICES, state: STATE } }
-}
-
-function withReport({ properties, ...request }: { properties?: object }): object {
-  const description =
-    "The node's connections, for the topology's health. A malformed report is ignored, and a long one is truncated."
-  return { ...request, properties: { ...properties, report: { anyOf: [ref('Report'), {}], description } } }
-}
-
-function schema(type: z.ZodMiniType, names: object = NAMED): object {
-  const { $schema: _, ...document } = z.toJSONSchema(type, {
-    io: 'input',
-    override({ zodSchema, jsonSchema }) {
-      if (zodSchema === nodeNameSchema) Object.assign(jsonSchema, names)
-    },
-  })
-  return document
 }
