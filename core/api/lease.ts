@@ -71,8 +71,8 @@ export interface LeaseChange {
 /** Whether the list of registered nodes is complete. */
 export type RegistryOutcome = { outcome: 'complete'; reason?: string } | { outcome: 'partial'; reason: string }
 
-// A request and a pause of the runtime can together outlast a TTL below one second.
-const MIN_TTL_MS = 1_000
+/** The shortest lease. A request and a pause of the runtime can together outlast a TTL below one second. */
+export const MIN_TTL_MS = 1_000
 
 /** Creates the clock of a new store. */
 export function startClock(now: number): RegistryClock {

@@ -11,7 +11,8 @@ export const MAX_DISCONNECT_REASONS = 10
 /** While its report changes or has missing peers, a node sends it this often, in ms. So does the Erlang client. */
 export const REPORT_INTERVAL_MS = 5_000
 
-const MAX_TEXT_LENGTH = 64
+/** How many characters of a version or an error code are kept. */
+export const MAX_TEXT_LENGTH = 64
 // The length of an atom.
 const MAX_NAME_LENGTH = 255
 /** The reasons for a disconnect that are kept as they are. A reason becomes the label of a metric. */

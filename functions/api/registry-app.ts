@@ -39,8 +39,8 @@ interface RouteParts extends Omit<RegistryParts, 'registries' | 'context'> {
   inTopology: (verb: 'register', handle: (c: RequestContext, authorized: Authorized) => Promise<Reply>) => RouteHandler
 }
 
-// Most proxies and load balancers close a request without a response after one minute.
-const MAX_WAIT_MS = 30_000
+/** The longest poll. Most proxies and load balancers close a request without a response after one minute. */
+export const MAX_WAIT_MS = 30_000
 // The owner's own deadline must pass first, because its response is more precise.
 const OWNER_DEADLINE_MS = DEADLINE_MS + 500
 

@@ -46,8 +46,11 @@ export const registrationSchema = z.object({
   report: z.optional(z.unknown()),
 })
 
-// Without its report. Enough for an id, an address and some labels, and a client can still read a list of 10,000.
-const MAX_REGISTRATION_BYTES = 4_096
+/**
+ * The size limit of a registration without its report. Enough for an id, an address and some labels, and a client can
+ * still read a list of 10,000.
+ */
+export const MAX_REGISTRATION_BYTES = 4_096
 const BODY = {
   shape: '{ id, ttlMs?, status?, address?, meta?, report? }',
   maxBytes: MAX_BODY_BYTES,

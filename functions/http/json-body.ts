@@ -35,8 +35,8 @@ export const MAX_BODY_BYTES = 4 * 1024 * 1024
 
 // JSON, and the default types of common clients: text/plain from fetch, form encoding from `curl -d`, octet-stream or none from others.
 const ACCEPTED = /^(text\/plain|application\/(x-www-form-urlencoded|octet-stream|([\w.-]+\+)?json))?\s*(;|$)/i
-// It takes less than a millisecond to parse a smaller body.
-const LARGE_BYTES = 65_536
+/** A larger body waits in the fair queue. It takes less than a millisecond to parse a smaller body. */
+export const LARGE_BYTES = 65_536
 // A Lambda function URL decodes a body as UTF-8 if its Content-Type is a textual one, which destroys gzip.
 const CORRUPT_GZIP = 'Invalid request body: corrupt or truncated gzip. Send gzip as application/octet-stream.'
 const UTF8 = new TextDecoder()

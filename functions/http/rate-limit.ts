@@ -10,13 +10,19 @@ interface Rate {
   readonly perSecond: number
 }
 
-// All agents of a topology may share one token. By default a topology has up to 10,000 members, and after a restart of the function all
-// their agents may call at once. Each agent polls every 5 s and renews its lease every 10 s: together 3,000 calls a second.
-const CALLER: Rate = { burst: 10_000, perSecond: 5_000 }
-// All callers without a valid token share one limit, because a caller can invent any number of tokens. The limit is high enough for a
-// deployment with a wrong token, which must get 401 and not 429.
-const UNAUTHENTICATED: Rate = { burst: 1_000, perSecond: 100 }
-const MAX_WAITING = 64
+/**
+ * The rate limit of a token. All agents of a topology may share one token. By default a topology has up to 10,000
+ * members, and after a restart of the function all their agents may call at once. Each agent polls every 5 s and renews
+ * its lease every 10 s: together 3,000 calls a second.
+ */
+export const CALLER: Rate = { burst: 10_000, perSecond: 5_000 }
+/**
+ * All callers without a valid token share one limit, because a caller can invent any number of tokens. The limit is
+ * high enough for a deployment with a wrong token, which must get 401 and not 429.
+ */
+export const UNAUTHENTICATED: Rate = { burst: 1_000, perSecond: 100 }
+/** How many large requests of one token may be queued. */
+export const MAX_WAITING = 64
 
 /**
  * Adds a rate limit for each token to the token check. Each instance of the function counts on its own. Beyond the limit it throws

@@ -30,8 +30,11 @@ interface QuotaEntry {
   count: number
 }
 
-// AWS Lambda sends at most 6 MB, and a client reads at most 8 MiB. The rest is for the members of other sources.
-const MAX_REGISTERED_BYTES = 5_000_000
+/**
+ * The size limit of all registrations of a topology. AWS Lambda sends at most 6 MB, and a client reads at most 8 MiB.
+ * The rest is for the members of other sources.
+ */
+export const MAX_REGISTERED_BYTES = 5_000_000
 // Several instances of a function, or registrations at the same moment, may each have used the last of the quota.
 const MAX_LISTED_BYTES = 5_500_000
 // Enough for a name, an id and an address. This much is reserved for each node that has yet to register.
