@@ -13,6 +13,7 @@ import {
 } from '../../core/api/documents.ts'
 import { reportSchema } from '../../core/health/report.ts'
 import { stateSchema } from '../../core/plan/state-schema.ts'
+import { LIMITS } from './openapi-limits.ts'
 import { planRequestSchema } from './plan-request.ts'
 import { registrationSchema } from './registry-routes.ts'
 
@@ -67,8 +68,7 @@ function withState({ properties, ...request }: { properties?: object }): object 
 }
 
 function withReport({ properties, ...request }: { properties?: object }): object {
-  const description =
-    "The node's connections, for the topology's health. A malformed report is ignored, and a long one is truncated."
+  const description = `The node's connections, for the topology's health. A malformed report is ignored. ${LIMITS.report}`
   return { ...request, properties: { ...properties, report: { anyOf: [ref('Report'), {}], description } } }
 }
 

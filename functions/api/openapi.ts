@@ -1,4 +1,5 @@
 // The OpenAPI document of the HTTP API. scripts/public.ts writes it to functions/public/openapi.json, so no host bundles this file.
+import { LIMITS } from './openapi-limits.ts'
 import { componentSchemas, NAMED, ref } from './openapi-schemas.ts'
 import { PROBLEMS, type ProblemCode } from '../http/problem.ts'
 
@@ -10,8 +11,7 @@ export function openapiDocument(): object {
       title: 'rollcall',
       version: '1',
       license: { name: 'MIT', identifier: 'MIT' },
-      description:
-        'Lists the nodes of a cluster, and plans which nodes to connect and disconnect. If Accept prefers text/plain, members, plans, leases and errors are plain text: one record per line, with fields separated by single spaces. Skip lines whose first word you do not know.',
+      description: `${OVERVIEW}\n\n${LIMITS.rate}`,
     },
     servers: [{ url: '/' }],
     security: [{}, { token: [] }, { tokenHeader: [] }],
@@ -36,8 +36,7 @@ export function openapiDocument(): object {
             {
               name: 'wait',
               in: 'query',
-              description:
-                'Long polling, together with If-None-Match: how long to wait for a change, for example 25s. The limit is 30s. A host without long polling responds at once, with Rollcall-Wait: no.',
+              description: `Long polling, together with If-None-Match: how long to wait for a change, for example 25s. ${LIMITS.wait}`,
               schema: { type: 'string', pattern: '^\\d+(\\.\\d+)?(ms|s|m|h)$' },
             },
             query('status', 'Returns only the members with one of these statuses.', {
@@ -81,8 +80,9 @@ export function openapiDocument(): object {
         put: {
           operationId: 'register',
           summary: 'Registers a node or renews its lease. Renew the lease every third of ttlMs.',
+          description: LIMITS.registry,
           parameters: [TOPOLOGY, NODE, PREFER],
-          requestBody: { required: true, content: { 'application/json': { schema: ref('Registration') } } },
+          requestBody: { required: true, ...json(LIMITS.registrationBody, 'Registration') },
           responses: {
             200: registered('The lease.'),
             ...problems(
@@ -121,6 +121,7 @@ export function openapiDocument(): object {
           operationId: 'getHealth',
           summary:
             'Says whether the members are connected to each other, from their reports. The HTTP status is 200 for connected, degraded and unknown.',
+          description: LIMITS.health,
           parameters: [TOPOLOGY],
           responses: {
             200: json('The health.', 'Health'),
@@ -141,7 +142,7 @@ export function openapiDocument(): object {
             ),
             header('Prefer', 'With return=minimal the function only keeps the report, and makes no plan.'),
           ],
-          requestBody: { required: true, content: { 'application/json': { schema: ref('PlanRequest') } } },
+          requestBody: { required: true, ...json(LIMITS.planBody, 'PlanRequest') },
           responses: {
             200: {
               ...json('The plan. Send its state with the next request.', 'Plan', PLAN_LINES),
@@ -221,6 +222,8 @@ export function openapiDocument(): object {
   }
 }
 
+const OVERVIEW =
+  'Lists the nodes of a cluster, and plans which nodes to connect and disconnect. If Accept prefers text/plain, members, plans, leases and errors are plain text: one record per line, with fields separated by single spaces. Skip lines whose first word you do not know.'
 const PAGE = { 'text/html': { schema: { type: 'string' } } }
 const DENIALS: ProblemCode[] = [
   'unauthenticated',

@@ -1,0 +1,47 @@
+// The limits that the OpenAPI document states in words, from the constants that enforce them. JSON Schema has no
+// keyword for a size in bytes or a rate. A value that the function truncates or clamps gets no keyword either, because
+// a generated client or a gateway would then refuse a request that the function accepts.
+import { MIN_TTL_MS } from '../../core/api/lease.ts'
+import { MAX_DETAILED_MEMBERS } from '../../core/health/health.ts'
+import { MAX_DISCONNECT_REASONS, MAX_MISSING, MAX_TEXT_LENGTH } from '../../core/health/report.ts'
+import { LARGE_BYTES, MAX_BODY_BYTES } from '../http/json-body.ts'
+import { CALLER, MAX_WAITING, UNAUTHENTICATED } from '../http/rate-limit.ts'
+import { MAX_REGISTERED_BYTES } from '../registry/quota.ts'
+import { MAX_WAIT_MS } from './registry-app.ts'
+import { MAX_REGISTRATION_BYTES } from './registry-routes.ts'
+
+/** Each limit as a paragraph, which also says what happens beyond it. */
+export const LIMITS = {
+  rate: paragraph(
+    `Each token may send ${CALLER.perSecond} requests per second, in bursts of up to ${CALLER.burst}.`,
+    `Callers without a valid token share ${UNAUTHENTICATED.perSecond} requests per second,`,
+    `in bursts of up to ${UNAUTHENTICATED.burst}. With auth: none there is no rate limit.`,
+    `Bodies of more than ${LARGE_BYTES} bytes wait in a queue, which holds ${MAX_WAITING} requests per token.`,
+    'Beyond these limits the status is 429, with Retry-After. Each instance of the function counts on its own.',
+  ),
+  wait: paragraph(
+    `A wait of more than ${MAX_WAIT_MS / 1_000}s is shortened to that.`,
+    'The function responds at once, with Rollcall-Wait: no, if its host has no long polling,',
+    "or if as many callers as the topology's maxMembers are already waiting.",
+  ),
+  planBody: `At most ${MAX_BODY_BYTES} bytes, also after decompression. A larger body gets 413.`,
+  registrationBody: paragraph(
+    `At most ${MAX_REGISTRATION_BYTES} bytes without the report, and ${MAX_BODY_BYTES} bytes with it.`,
+    'A larger body gets 413.',
+  ),
+  registry: paragraph(
+    `A ttlMs below ${MIN_TTL_MS} is raised to that, and one above the registry's ttl is lowered to it.`,
+    "A registration gets 503 (registry_full) if it would exceed the topology's maxMembers, the token's maxNodes,",
+    `or ${MAX_REGISTERED_BYTES} bytes for all registrations of the topology.`,
+    'Up to half of those bytes are reserved for registrations with little or no meta.',
+  ),
+  report: paragraph(
+    `A long one is truncated to ${MAX_MISSING} entries in missing, ${MAX_DISCONNECT_REASONS} entries in disconnects,`,
+    `and ${MAX_TEXT_LENGTH} characters in version and in each code.`,
+  ),
+  health: `Above ${MAX_DETAILED_MEMBERS} members, the response omits missing and disconnects from each member's report.`,
+} as const
+
+function paragraph(...lines: string[]): string {
+  return lines.join(' ')
+}
