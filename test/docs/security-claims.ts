@@ -38,7 +38,7 @@ export const THREATS: Readonly<Record<string, readonly string[]>> = {
 
 /** One limit on an input. */
 export interface Limit {
-  /** The limit in words. It starts with the number, and `KiB` or `MiB` if that is its unit. */
+  /** The limit in words. It starts with the number, and `KiB`, `MiB` or `s` if that is its unit. */
   readonly text: string
   /** The constant or option that holds the number. */
   readonly name: string
@@ -47,72 +47,105 @@ export interface Limit {
   readonly test: string
 }
 
-/** For each untrusted input, its limits. */
+/** For each row of the table in SECURITY.md, its limits. */
 export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
-  Handshake: [
+  'API request': [
     {
-      text: '4,096 bytes per frame',
-      name: 'MAX_HANDSHAKE_BYTES',
-      file: 'beam/handshake.ts',
-      test: 'test/beam/handshake.test.ts',
-    },
-    { text: '7,000 ms per step', name: 'STEP_TIMEOUT_MS', file: 'beam/socket.ts', test: 'test/beam/handshake.test.ts' },
-    {
-      text: '256 in progress',
-      name: 'MAX_PENDING_HANDSHAKES',
-      file: 'beam/acceptor.ts',
-      test: 'test/beam/member-hostile.world.test.ts',
-    },
-  ],
-  Distribution: [
-    {
-      text: '64 MiB per frame',
-      name: 'maxFrameBytes',
-      file: 'beam/connection.ts',
-      test: 'test/beam/connection.test.ts',
+      text: '4 MiB, also decompressed',
+      name: 'MAX_BODY_BYTES',
+      file: 'functions/http/json-body.ts',
+      test: 'test/functions/api/app.test.ts',
     },
     {
-      text: '256 MiB unsent',
-      name: 'MAX_UNSENT_BYTES',
-      file: 'beam/connection.ts',
-      test: 'test/beam/member-hostile.world.test.ts',
-    },
-    {
-      text: '100,000 monitors, links and calls per peer',
-      name: 'MAX_REMEMBERED',
-      file: 'beam/node.ts',
-      test: 'test/beam/member-hostile.world.test.ts',
+      text: '4,096 bytes per registration, without its report',
+      name: 'MAX_REGISTRATION_BYTES',
+      file: 'functions/api/registry-routes.ts',
+      test: 'test/functions/registry/registry.slow.test.ts',
     },
   ],
-  'Erlang term': [
-    { text: '512 levels', name: 'MAX_DEPTH', file: 'beam/etf/codec.ts', test: 'test/beam/etf.test.ts' },
+  'Plan request': [
     {
-      text: '1 MiB decompressed',
-      name: 'MAX_INFLATED_BYTES',
-      file: 'beam/etf/codec.ts',
-      test: 'test/beam/etf.test.ts',
+      text: '50,000 connections or dial results',
+      name: 'MAX_NODES',
+      file: 'functions/api/plan-request.ts',
+      test: 'test/functions/api/app.test.ts',
     },
   ],
-  epmd: [
+  'API token': [
     {
-      text: '3,057 bytes per request',
-      name: 'MAX_REQUEST_BYTES',
-      file: 'beam/epmd/names.ts',
-      test: 'test/beam/epmd-server.test.ts',
-    },
-    { text: '1,024 names', name: 'MAX_NAMES', file: 'beam/epmd/names.ts', test: 'test/beam/epmd-server.test.ts' },
-    {
-      text: '1,024 unregistered connections',
-      name: 'MAX_WAITING',
-      file: 'beam/epmd/server.ts',
-      test: 'test/beam/epmd-server.test.ts',
+      text: '5,000 requests per second',
+      name: 'perSecond',
+      file: 'functions/http/rate-limit.ts',
+      test: 'test/functions/api/openapi-limits.slow.test.ts',
     },
     {
-      text: '1 MiB per name list',
-      name: 'MAX_NAMES_REPLY_BYTES',
-      file: 'beam/epmd/client.ts',
-      test: 'test/beam/epmd.test.ts',
+      text: '10,000 in a burst',
+      name: 'burst',
+      file: 'functions/http/rate-limit.ts',
+      test: 'test/functions/api/openapi-limits.slow.test.ts',
     },
+  ],
+  Registry: [
+    {
+      text: '5,000,000 bytes',
+      name: 'MAX_REGISTERED_BYTES',
+      file: 'functions/registry/quota.ts',
+      test: 'test/functions/registry/quota.test.ts',
+    },
+  ],
+  'Long poll': [
+    {
+      text: '30 s',
+      name: 'MAX_WAIT_MS',
+      file: 'functions/api/registry-app.ts',
+      test: 'test/functions/cache/long-poll.test.ts',
+    },
+  ],
+  'Health report': [
+    {
+      text: '10 missing peers',
+      name: 'MAX_MISSING',
+      file: 'core/health/report.ts',
+      test: 'test/core/health/health.test.ts',
+    },
+    {
+      text: '10 disconnect reasons',
+      name: 'MAX_DISCONNECT_REASONS',
+      file: 'core/health/report.ts',
+      test: 'test/core/health/health.test.ts',
+    },
+    {
+      text: '64 characters per version or error code',
+      name: 'MAX_TEXT_LENGTH',
+      file: 'core/health/report.ts',
+      test: 'test/core/health/health.test.ts',
+    },
+  ],
+  'Disconnect metrics': [
+    {
+      text: '20 reasons per topology',
+      name: 'MAX_COUNTED_REASONS',
+      file: 'functions/health/disconnect-counter.ts',
+      test: 'test/functions/health/disconnect-counter.test.ts',
+    },
+  ],
+  'Any source': [
+    {
+      text: '10,000 members by default (`maxMembers`)',
+      name: 'maxMembers',
+      file: 'core/model/policy.ts',
+      test: 'test/core/plan/plan.test.ts',
+    },
+  ],
+  '`http` source': [
+    {
+      text: '32 MiB in total',
+      name: 'MAX_BYTES',
+      file: 'sources/http.ts',
+      test: 'test/agent/plugins/bounds.slow.test.ts',
+    },
+    { text: '100 pages', name: 'MAX_PAGES', file: 'sources/http.ts', test: 'test/sources/http.test.ts' },
+    { text: '50,000 entries', name: 'MAX_ENTRIES', file: 'sources/http.ts', test: 'test/sources/http.test.ts' },
   ],
   DNS: [
     {
@@ -132,34 +165,6 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       name: 'MAX_RESPONSE_BYTES',
       file: 'sources/dns/over-https.ts',
       test: 'test/sources/dns/dns.test.ts',
-    },
-  ],
-  Gossip: [
-    {
-      text: '1,400 bytes per datagram',
-      name: 'MAX_BYTES',
-      file: 'agent/plugins/gossip/plugin.ts',
-      test: 'test/agent/plugins/gossip.slow.test.ts',
-    },
-    {
-      text: '20,000 datagrams per heartbeat',
-      name: 'MAX_DATAGRAMS',
-      file: 'agent/plugins/gossip/plugin.ts',
-      test: 'test/agent/plugins/gossip.slow.test.ts',
-    },
-    {
-      text: '20,000 nodes',
-      name: 'MAX_ENTRIES',
-      file: 'core/sources/gossip.ts',
-      test: 'test/core/sources/gossip.test.ts',
-    },
-  ],
-  PostgreSQL: [
-    {
-      text: '20,000 nodes',
-      name: 'MAX_ENTRIES',
-      file: 'core/sources/gossip.ts',
-      test: 'test/core/sources/gossip.test.ts',
     },
   ],
   Kubernetes: [
@@ -232,67 +237,126 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       test: 'test/agent/plugins/exec.test.ts',
     },
   ],
-  '`http` source': [
+  Gossip: [
     {
-      text: '32 MiB in total',
+      text: '1,400 bytes per datagram',
       name: 'MAX_BYTES',
-      file: 'sources/http.ts',
-      test: 'test/agent/plugins/bounds.slow.test.ts',
-    },
-    { text: '100 pages', name: 'MAX_PAGES', file: 'sources/http.ts', test: 'test/sources/http.test.ts' },
-    { text: '50,000 entries', name: 'MAX_ENTRIES', file: 'sources/http.ts', test: 'test/sources/http.test.ts' },
-  ],
-  'Discovery function': [
-    {
-      text: '4 MiB per request, also decompressed',
-      name: 'MAX_BODY_BYTES',
-      file: 'functions/http/json-body.ts',
-      test: 'test/functions/api/app.test.ts',
+      file: 'agent/plugins/gossip/plugin.ts',
+      test: 'test/agent/plugins/gossip.slow.test.ts',
     },
     {
-      text: '50,000 connections or dial results in a plan request',
-      name: 'MAX_NODES',
-      file: 'functions/api/plan-request.ts',
-      test: 'test/functions/api/app.test.ts',
+      text: '20,000 datagrams per heartbeat',
+      name: 'MAX_DATAGRAMS',
+      file: 'agent/plugins/gossip/plugin.ts',
+      test: 'test/agent/plugins/gossip.slow.test.ts',
     },
     {
-      text: '4,096 bytes per registration, without its report',
-      name: 'MAX_REGISTRATION_BYTES',
-      file: 'functions/api/registry-routes.ts',
-      test: 'test/functions/registry/registry.slow.test.ts',
-    },
-    {
-      text: '10 missing peers per report',
-      name: 'MAX_MISSING',
-      file: 'core/health/report.ts',
-      test: 'test/core/health/health.test.ts',
-    },
-    {
-      text: '10 reasons for disconnects per report',
-      name: 'MAX_DISCONNECT_REASONS',
-      file: 'core/health/report.ts',
-      test: 'test/core/health/health.test.ts',
-    },
-    {
-      text: '20 reasons for disconnects per topology',
-      name: 'MAX_COUNTED_REASONS',
-      file: 'functions/health/disconnect-counter.ts',
-      test: 'test/functions/health/disconnect-counter.test.ts',
-    },
-    {
-      text: '64 characters per version or error code in a report',
-      name: 'MAX_TEXT_LENGTH',
-      file: 'core/health/report.ts',
-      test: 'test/core/health/health.test.ts',
-    },
-    {
-      text: '30,000 ms per long poll',
-      name: 'MAX_WAIT_MS',
-      file: 'functions/api/registry-app.ts',
-      test: 'test/functions/cache/long-poll.test.ts',
+      text: '20,000 nodes',
+      name: 'MAX_ENTRIES',
+      file: 'core/sources/gossip.ts',
+      test: 'test/core/sources/gossip.test.ts',
     },
   ],
-  'Any source': [
-    { text: '10,000 members', name: 'maxMembers', file: 'core/model/policy.ts', test: 'test/core/plan/plan.test.ts' },
+  PostgreSQL: [
+    {
+      text: '20,000 nodes',
+      name: 'MAX_ENTRIES',
+      file: 'core/sources/gossip.ts',
+      test: 'test/core/sources/gossip.test.ts',
+    },
+  ],
+  Handshake: [
+    {
+      text: '4,096 bytes per frame',
+      name: 'MAX_HANDSHAKE_BYTES',
+      file: 'beam/handshake.ts',
+      test: 'test/beam/handshake.test.ts',
+    },
+    { text: '7 s per step', name: 'STEP_TIMEOUT_MS', file: 'beam/socket.ts', test: 'test/beam/handshake.test.ts' },
+  ],
+  'Pending connections': [
+    {
+      text: '256 handshakes',
+      name: 'MAX_PENDING_HANDSHAKES',
+      file: 'beam/acceptor.ts',
+      test: 'test/beam/member-hostile.world.test.ts',
+    },
+    { text: '1,024 to epmd', name: 'MAX_WAITING', file: 'beam/epmd/server.ts', test: 'test/beam/epmd-server.test.ts' },
+  ],
+  Distribution: [
+    {
+      text: '64 MiB per frame',
+      name: 'maxFrameBytes',
+      file: 'beam/connection.ts',
+      test: 'test/beam/connection.test.ts',
+    },
+    {
+      text: '256 MiB unsent',
+      name: 'MAX_UNSENT_BYTES',
+      file: 'beam/connection.ts',
+      test: 'test/beam/member-hostile.world.test.ts',
+    },
+    {
+      text: '100,000 monitors, links and calls per peer',
+      name: 'MAX_REMEMBERED',
+      file: 'beam/node.ts',
+      test: 'test/beam/member-hostile.world.test.ts',
+    },
+  ],
+  'Erlang term': [
+    { text: '512 levels', name: 'MAX_DEPTH', file: 'beam/etf/codec.ts', test: 'test/beam/etf.test.ts' },
+    {
+      text: '1 MiB decompressed',
+      name: 'MAX_INFLATED_BYTES',
+      file: 'beam/etf/codec.ts',
+      test: 'test/beam/etf.test.ts',
+    },
+  ],
+  epmd: [
+    {
+      text: '3,057 bytes per request',
+      name: 'MAX_REQUEST_BYTES',
+      file: 'beam/epmd/names.ts',
+      test: 'test/beam/epmd-server.test.ts',
+    },
+    { text: '1,024 names', name: 'MAX_NAMES', file: 'beam/epmd/names.ts', test: 'test/beam/epmd-server.test.ts' },
+    {
+      text: '1 MiB per name list',
+      name: 'MAX_NAMES_REPLY_BYTES',
+      file: 'beam/epmd/client.ts',
+      test: 'test/beam/epmd.test.ts',
+    },
+  ],
+  'Config file': [
+    { text: '4 MiB', name: 'MAX_BYTES', file: 'agent/config/yaml.ts', test: 'test/agent/config/read.test.ts' },
+    {
+      text: '300,000 values',
+      name: 'MAX_VALUES',
+      file: 'core/config/text/yaml-documents.ts',
+      test: 'test/agent/config/size.world.test.ts',
+    },
+    {
+      text: '1,000,000 YAML tokens',
+      name: 'MAX_TOKENS',
+      file: 'core/config/text/yaml-documents.ts',
+      test: 'test/agent/config/size.world.test.ts',
+    },
+    {
+      text: '100 levels',
+      name: 'MAX_DEPTH',
+      file: 'core/config/text/yaml-documents.ts',
+      test: 'test/agent/config/yaml.test.ts',
+    },
+  ],
+}
+
+/** The rows of the Erlang client. Their numbers are checked against its source, but they have no mutants. */
+export const ERLANG_LIMITS: Readonly<Record<string, readonly Omit<Limit, 'test'>[]>> = {
+  'Erlang client': [
+    { text: '16 MiB per response', name: 'MAX_BYTES', file: 'clients/erlang/rollcall/src/rollcall_http_socket.erl' },
+    { text: '10,000 lines per plan', name: 'MAX_LINES', file: 'clients/erlang/rollcall/src/rollcall_text.erl' },
+  ],
+  "Erlang client's atoms": [
+    { text: '100,000 node names', name: 'MAX_NAMES', file: 'clients/erlang/rollcall/src/rollcall_client.erl' },
   ],
 }

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict'
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { LIMITS, THREATS } from './security-claims.ts'
+import { ERLANG_LIMITS, LIMITS, THREATS } from './security-claims.ts'
 
 const ROOT = new URL('../..', import.meta.url)
-const UNITS: Readonly<Record<string, number>> = { KiB: 1_024, MiB: 1_024 ** 2 }
-const ALL_LIMITS = Object.values(LIMITS).flat()
+const UNITS: Readonly<Record<string, number>> = { KiB: 1_024, MiB: 1_024 ** 2, s: 1_000 }
+const ROWS = { ...LIMITS, ...ERLANG_LIMITS }
+const ALL_LIMITS = Object.values(ROWS).flat()
 
 function read(file: string): string {
   return readFileSync(new URL(file, ROOT), 'utf8')
@@ -33,11 +34,30 @@ test('every attacker of the threat model has tests, and they exist', () => {
 
 test('every limit is the one in the code, and its test exists', () => {
   assert.ok(ALL_LIMITS.length > 25)
-  for (const { text, name, file, test: suite } of ALL_LIMITS) {
-    const [amount = '', unit = ''] = text.split(' ')
+  for (const { text, name, file } of ALL_LIMITS) {
+    const [amount = '', unit = ''] = text.split(/,? /)
     const limit = Number(amount.replaceAll(',', '')) * (UNITS[unit] ?? 1)
     assert.equal(numberIn(file, name), limit, `${text}: ${name} in ${file}`)
-    assert.ok(existsSync(new URL(suite, ROOT)), suite)
+  }
+  for (const { test: suite } of Object.values(LIMITS).flat()) assert.ok(existsSync(new URL(suite, ROOT)), suite)
+})
+
+test('the table of input limits has exactly the claimed limits, and says what happens beyond them', () => {
+  const rows = rowsOf('| Input | Limits | Beyond a limit |')
+  const claimed = Object.entries(ROWS).map(
+    ([input, limits]) => `${input}: ${limits.map(({ text }) => text).join('; ')}`,
+  )
+  assert.deepEqual(rows.map(([input, limits]) => `${input}: ${limits}`).sort(), claimed.sort())
+  for (const [input, , beyond] of rows) assert.ok(beyond, input)
+})
+
+test('SECURITY.md points only to files that the package has', () => {
+  const { files } = JSON.parse(read('package.json')) as { files: string[] }
+  // A relative path in a link or in backticks.
+  const paths = read('SECURITY.md').match(/(?<=\]\()[\w./-]+(?=[#)])|(?<=`)[\w.-]+\/[\w./-]*(?=`)/g) ?? assert.fail()
+  for (const path of paths) {
+    const isPackaged = files.some((entry) => path === entry || path.startsWith(`${entry}/`))
+    assert.ok(isPackaged && existsSync(new URL(path, ROOT)), path)
   }
 })
 
