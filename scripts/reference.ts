@@ -43,7 +43,12 @@ Aliases and merge keys work as in Docker Compose, and top-level keys that start 
 
 ## Size
 
-A config may have 4 MiB and 300,000 values, which is enough for 50,000 nodes. For more, use the \`http\` or \`exec\` source.
+A config may have 4 MiB, 300,000 values, 1,000,000 YAML tokens and 100 levels of nesting. That is enough for 50,000 nodes. Each alias counts as the values
+that it expands to. For more nodes, use the \`http\` or \`exec\` source.
+
+Loading a large config briefly takes much memory, in YAML and JSON alike. Allow a heap of 128 MB for 10,000 nodes with two \`meta\` entries each, 384 MB for
+50,000, and 512 MB for a deeply nested file at the limit. If Node aborts with \`JavaScript heap out of memory\`, set \`NODE_OPTIONS=--max-old-space-size=512\`,
+and keep the container's memory limit well above that.
 `
 
 // The options that most users set, besides those that a source requires. All others are listed under "Advanced options".

@@ -4,10 +4,10 @@ import { runCli, temporaryDirectory } from '../../support/cli-process.ts'
 
 const NODES = 'topologies:\n  web:\n    sources:\n      - static:\n          nodes:'
 
-async function runInSmallHeap(t: TestContext, args: string[], files: Record<string, string>) {
+async function runInSmallHeap(t: TestContext, args: string[], files: Record<string, string>, heapMb = 512) {
   const directory = await temporaryDirectory(files)
   t.after(() => directory.remove())
-  return await runCli(args, { cwd: directory.path, env: { NODE_OPTIONS: '--max-old-space-size=512' } })
+  return await runCli(args, { cwd: directory.path, env: { NODE_OPTIONS: `--max-old-space-size=${heapMb}` } })
 }
 
 const REFUSED: Readonly<Record<string, readonly [text: string, reason: RegExp]>> = {
@@ -30,14 +30,28 @@ for (const [what, [text, reason]] of Object.entries(REFUSED)) {
   })
 }
 
-test('a config of 50,000 nodes with meta loads in a heap of 512 MB', async (t) => {
-  const nodes = Array.from(
-    { length: 50_000 },
-    (_, index) => `\n          - { node: app${index}@10.0.0.1, meta: { zone: eu, role: api } }`,
-  )
-  const { code, stdout, stderr } = await runInSmallHeap(t, ['config'], { 'rollcall.yaml': NODES + nodes.join('') })
+// docs/reference/configuration.md#size states these heaps. The peak is in the yaml library, which keeps the tokens of
+// the whole document while it builds the document's nodes.
+for (const { length, heapMb } of [
+  { length: 10_000, heapMb: 128 },
+  { length: 50_000, heapMb: 384 },
+]) {
+  test(`a config of ${length} nodes with meta loads in a heap of ${heapMb} MB`, async (t) => {
+    const nodes = Array.from(
+      { length },
+      (_, index) => `\n          - { node: app${index}@10.0.0.1, meta: { zone: eu, role: api } }`,
+    )
+    const files = { 'rollcall.yaml': NODES + nodes.join('') }
+    const { code, stdout, stderr } = await runInSmallHeap(t, ['config'], files, heapMb)
+    assert.deepEqual([code, stderr], [0, ''])
+    assert.ok(stdout.includes(`app${length - 1}@10.0.0.1`))
+  })
+}
+
+test('a config of nested lists just under the limit of values loads in a heap of 512 MB', async (t) => {
+  const lists = `\n- ${'[ '.repeat(49)}${' ]'.repeat(49)}`.repeat(5_990)
+  const { code, stderr } = await runInSmallHeap(t, ['config'], { 'rollcall.yaml': `${NODES} [a@h]\nx-lists:${lists}` })
   assert.deepEqual([code, stderr], [0, ''])
-  assert.ok(stdout.includes('app49999@10.0.0.1'))
 })
 
 test('init skips a manifest of open brackets in a heap of 512 MB, and names it', async (t) => {
