@@ -86,10 +86,12 @@ export const reportSchema = z.object({
 
 /** Validates an untrusted report, and truncates what is too long. Returns undefined if it is malformed. */
 export function parseReport(given: unknown): HealthReport | undefined {
+  // Spreading a string or a list would make a property of each of its millions of elements.
+  if (typeof given !== 'object' || Array.isArray(given)) return undefined
   const { missing: all = [], disconnects } = (given ?? {}) as { missing?: unknown; disconnects?: unknown }
   if (!Array.isArray(all)) return undefined
   const { data } = reportSchema.safeParse({
-    ...(given as object),
+    ...given,
     missing: all.slice(0, MAX_MISSING),
     ...(Array.isArray(disconnects) && { disconnects: disconnects.slice(0, MAX_DISCONNECT_REASONS) }),
   })
