@@ -14,7 +14,13 @@ defmodule Rollcall.MixProject do
     ]
   end
 
-  def application, do: [extra_applications: [:crypto, :inets, :ssl], registered: [:rollcall_agent, :rollcall_join]]
+  def application do
+    [
+      mod: {:rollcall_app, []},
+      extra_applications: [:crypto, :inets, :ssl],
+      registered: [:rollcall_agent, :rollcall_join]
+    ]
+  end
 
   # Hex derives the build tools from these files. Gleam uses one of those tools, so it needs no gleam.toml.
   defp package do

@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
+import { createClient } from '../../../../clients/typescript/client.ts'
 import { startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { blocks, readDocument } from '../../../support/documents.ts'
 import { freePort } from '../../../support/free-ports.ts'
@@ -149,6 +150,23 @@ for (const otp of releases) {
       const client = `erpc:call('${node}', erlang, whereis, [rollcall_agent])`
       await other.evaluate(`Old = ${client}, persistent_term:put(old, Old), gen_server:stop(Old)`)
       await holds(`New = ${client}, is_pid(New) andalso New =/= persistent_term:get(old)`)
+    })
+
+    it('notifies its peers and deregisters on SIGTERM, although no application owns its supervisor', async (t) => {
+      const peer = await startErl({ name: 'peer@127.0.0.1', cookie: COOKIE, epmdPort: epmd.port, otp })
+      t.after(() => peer.kill())
+      const node = 'stopping@127.0.0.1'
+      const app = gleamRun(t, { ROLLCALL_URL: url, ROLLCALL_TOKEN: TOKEN, ERL_FLAGS: flagsOf(node) })
+      const client = createClient({ url, topology: 'web', token: TOKEN })
+      const listedAs = async () => (await client.members()).members.find((member) => member.node === node)?.status
+      await until('the registration', async () => (await listedAs()) === 'up')
+
+      const record = 'receive {node_stopping, Client} -> persistent_term:put(notified, true), Client ! heard end'
+      await peer.evaluate(`register(rollcall_agent, spawn(fun() -> ${record} end))`)
+      process.kill(Number(await peer.evaluate(`list_to_integer(erpc:call('${node}', os, getpid, []))`)), 'SIGTERM')
+      assert.equal(await soon('gleam run to end', app.exitCode), 0)
+      assert.equal(await listedAs(), 'leaving')
+      assert.equal(await peer.evaluate('persistent_term:get(notified, false)'), 'true')
     })
   })
 }
