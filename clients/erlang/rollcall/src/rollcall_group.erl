@@ -34,13 +34,13 @@ own() ->
 %% A node logs each wrong cookie. So if it has refused the alias before, pass the creation from that result: it is not
 %% asked again until it has restarted.
 -spec open(node(), integer() | none) ->
-    {ok, group()} | unchecked | {refused, integer(), inet:port_number()} | rollcall_handshake:failure().
+    {ok, group()} | unchecked | {refused, integer()} | rollcall_handshake:failure().
 open(Node, Refused) ->
     case rollcall_handshake:greet(Node, "call") of
-        {ok, #{creation := Creation, port := Port} = Greeting} ->
+        {ok, #{creation := Creation} = Greeting} ->
             case Creation =/= Refused andalso rollcall_handshake:authenticate(Greeting) of
                 true -> describe(Node, start_channel(Greeting));
-                false -> {refused, Creation, Port};
+                false -> {refused, Creation};
                 Failure -> Failure
             end;
         %% The peer may treat a real dial differently. If that fails too, it does no harm.

@@ -68,7 +68,7 @@ describe('the reports of the client', { skip: missingPrograms('erl'), concurrenc
     for (const basename of ['c', 'd']) {
       const wrong = await start(basename, 'wrong')
       assert.equal(await statusOf(wrong, 'joined'), 'false')
-      assert.match(await warningsOf(wrong), /same cookie/)
+      assert.match(await warningsOf(wrong), /rejects this node's cookie/)
     }
   })
 
