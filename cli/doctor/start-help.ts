@@ -79,9 +79,9 @@ export function describeStart({ nodes, variables, envFile, iex, erl }: StartHelp
     ...indent(
       Object.entries(variables).map(([name, value]) => `${name}=${value.includes(' ') ? `"${value}"` : value}`),
     ),
-    '  or for all machines, in rel/env.sh.eex (mix release.init creates it):',
+    '  or only the name, for all machines, in rel/env.sh.eex (mix release.init creates it):',
     ...indent(envFile),
-    '  in a shell:',
+    '  in a shell, with that RELEASE_COOKIE:',
     ...indent([iex, erl]),
   ]
 }

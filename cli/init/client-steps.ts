@@ -56,6 +56,7 @@ export function clientSteps({ directory, served, project, release }: ClientConte
     sources.some(usesPublicDns) && 'On this host, the dns source resolves only public names.',
     ...new Set(Object.values(release.compared).flatMap(({ warnings }) => warnings)),
     ...release.cookieFiles.map((file) => `${file} sets the cookie. Each environment needs its own.`),
+    'The pages named here are in node_modules/rollcall.',
   ].filter((line) => line !== false)
   return {
     files: language === 'gleam' ? { [`${directory}/cluster.gleam`]: gleamModule(settings) } : {},
@@ -116,6 +117,7 @@ function gleamLines({ directory, path }: ClientSettings): string[] {
     ...section(`In your supervisor, import cluster, and add this child ${POSITION}:`, [
       '|> supervisor.add(cluster.supervised())',
     ]),
+    'If you have no supervisor, copy the main module from clients/erlang/README.md.',
   ]
 }
 

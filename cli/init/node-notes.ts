@@ -23,7 +23,10 @@ export function namingNotes({ kind, node, flags = [] }: WantedName, { startedBy 
   if (startedBy === undefined) return ['docs/guides/controller.md says how to name the nodes in each language.']
   if (startedBy === 'mix') {
     const variables = [`export RELEASE_DISTRIBUTION=${kind}`, `export RELEASE_NODE="${node}"`]
-    return ['In rel/env.sh.eex:', ...indent([...variables, ...(flags.length > 0 ? [exportFlags(flags)] : [])])]
+    return [
+      'In rel/env.sh.eex (mix release.init creates it):',
+      ...indent([...variables, ...(flags.length > 0 ? [exportFlags(flags)] : [])]),
+    ]
   }
   const all = [`-${kind} ${node}`, '-setcookie ${RELEASE_COOKIE}', ...flags]
   return startedBy === 'relx'
