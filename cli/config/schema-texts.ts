@@ -53,7 +53,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'distribution.exec.list': 'The command that prints connected nodes, one per line.',
 
   'topologies.interval':
-    'The polling interval; never means only on `rollcall discover`, not even at startup. A new node is found within this time plus any DNS TTL. At 5s, 100 sidecars make 20 queries a second. If unset, a controller also queries DNS when the TTL expires, at most twice a second. A duration of at least 100ms.',
+    'The polling interval; never means only on `rollcall discover`, not even at startup. A new node is found within this time plus any DNS TTL. If unset, a controller also queries DNS when the TTL expires, at most twice a second. A duration of at least 100ms.',
   'topologies.sources':
     'Where to discover nodes. Each entry is one built-in source or plugin: a path like ./my-source.mjs, or an npm package named @scope/name or rollcall-name.',
   'topologies.hosts':
@@ -76,7 +76,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
     'If more than this fraction of connected nodes is missing, and more than `budget`, none is removed. 1 disables the limit.',
   'topologies.policy.confirm':
     'The longer removal delay, beyond `budget` and in clusters of two or three. At least 10 intervals or TTLs. A duration.',
-  'topologies.policy.stale': 'How long a failing source\'s last list is still dialled and served. A duration.',
+  'topologies.policy.stale': "How long a failing source's last list is still dialled and served. A duration.",
   'topologies.policy.drain': 'How long a leaving node keeps its connection. A duration.',
   'topologies.policy.dialsPerRound': 'The maximum number of concurrent dials. A controller has no limit.',
   'topologies.policy.dialTimeout':
