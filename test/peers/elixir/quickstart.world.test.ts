@@ -28,7 +28,7 @@ describe('docs/guides/quickstart.md connects two nodes through a discovery funct
       const cwd = directory.path
       const children: ChildProcess[] = []
       t.after(async () => {
-        for (const child of children) process.kill(-child.pid, 'SIGKILL')
+        for (const child of children) process.kill(-(child.pid ?? assert.fail()), 'SIGKILL')
         await Promise.all([epmd.stop(), directory.remove()])
       })
 
