@@ -86,21 +86,21 @@ export const reportSchema = z.object({
 
 /** Validates an untrusted report, and truncates what is too long. Returns undefined if it is malformed. */
 export function parseReport(given: unknown): HealthReport | undefined {
-  // Spreading a string or a list would make a property of each of its millions of elements.
-  if (typeof given !== 'object' || Array.isArray(given)) return undefined
-  const { missing: all = [], disconnects } = (given ?? {}) as { missing?: unknown; disconnects?: unknown }
-  if (!Array.isArray(all)) return undefined
+  const { version, missing: all = [], disconnects } = (given ?? {}) as Record<string, unknown>
+  // Only a map has a version. Spreading a string or a list would copy each of its millions of elements.
+  if (version === undefined || !Array.isArray(all)) return undefined
   const { data } = reportSchema.safeParse({
-    ...given,
+    ...(given as object),
     missing: all.slice(0, MAX_MISSING),
     ...(Array.isArray(disconnects) && { disconnects: disconnects.slice(0, MAX_DISCONNECT_REASONS) }),
   })
-  if (data === undefined) return undefined
+  if (!data) return undefined
   const { connected, expected = connected, missing = [] } = data
   if (connected + missing.length > expected) return undefined
-  const peers = missing.map((peer) => ({ ...peer, code: peer.code && plain(peer.code) }))
+  data.missing = missing.map((peer) => ({ ...peer, code: peer.code && plain(peer.code) }))
   data.disconnects &&= data.disconnects.map(plainDisconnect)
-  return { ...data, version: plain(data.version), missing: peers }
+  data.version = plain(data.version)
+  return data
 }
 
 function plainDisconnect(given: DisconnectCount): DisconnectCount {
