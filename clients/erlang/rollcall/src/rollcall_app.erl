@@ -1,7 +1,7 @@
 %% @private The application's only task is to notice that the node shuts down.
 %%
 %% The client normally learns that from its supervisor. But OTP stops only the supervisors of applications, and a Gleam
-%% program or a script starts its own in `main'. Such a client would be killed without notifying its peers, so a
+%% program starts its own in `main'. Such a client would be killed without notifying its peers, so a
 %% deploy would look like a crash.
 -module(rollcall_app).
 -behaviour(application).
