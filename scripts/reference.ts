@@ -43,7 +43,7 @@ Aliases and merge keys work as in Docker Compose, and top-level keys that start 
 
 ## Size
 
-A config may have 4 MiB, 300,000 values, 1,000,000 YAML tokens and 100 levels of nesting. That is enough for 50,000 nodes. Each alias counts as the values
+The [limits of a config](../../SECURITY.md#input-limits) are enough for 50,000 nodes. Each alias counts as the values
 that it expands to. For more nodes, use the \`http\` or \`exec\` source.
 
 Loading a large config briefly takes much memory, in YAML and JSON alike. Allow a heap of 128 MB for 10,000 nodes with two \`meta\` entries each, 384 MB for

@@ -69,7 +69,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'topologies.policy.grace':
     'How long a node must be missing before removal. At least 3 intervals or TTLs, so 3m with a TTL of 60 s. A duration.',
   'topologies.policy.misses':
-    'How many fresh responses must lack a node before its removal. `grace` already takes 4, so only a higher value has an effect.',
+    'How many fresh responses must lack a node before its removal. By default `grace` takes longer, so change that instead.',
   'topologies.policy.budget':
     'The fraction of nodes that may be removed after `grace`: by default 3 of 10. If more are missing, they wait for `confirm`.',
   'topologies.policy.limit':
