@@ -21,7 +21,8 @@ async function startDns(t: TestContext, lab: BootLab, addresses: readonly string
   const named = await startNamed({ zones: { test: addresses.map((address) => `app A ${address}`) }, host, port: 53 })
   const directory = await temporaryDirectory({ 'resolv.conf': `nameserver ${host.address}\n` })
   t.after(() => Promise.all([named.stop(), directory.remove()]))
-  const topology = { sources: [{ dns: { query: 'app.test.', basename: 'app', server: named.server } }] }
+  // A paused nameserver must be late, however slow the machine is. After a timeout, the state file's list would count.
+  const topology = { sources: [{ dns: { query: 'app.test.', basename: 'app', server: named.server, timeout: '2m' } }] }
   return { named, topology, resolvConf: join(directory.path, 'resolv.conf') }
 }
 
