@@ -48,7 +48,11 @@ describe('a mesh of real processes on 15 hosts', { skip, timeout: 900_000 }, () 
     }
     watch = createWatch(mesh.nodes)
     await whole()
-    census = await takeCensus(mesh)
+    // An agent opens a second connection to the function when a request first overlaps its long poll, and keeps it.
+    await until('two connections from each agent to the function', async () => {
+      census = await takeCensus(mesh)
+      return census.beginning.get('function').sockets > 2 * asking('function').length
+    })
   })
 
   after(async () => await mesh?.end())
