@@ -144,6 +144,10 @@ topologies:
     for (const [text, expected] of Object.entries(cases)) assert.match(await errorOf(text), expected)
   })
 
+  it('with more than a million tokens is rejected', async () => {
+    assert.match(await errorOf(`a: 1${'\n'.repeat(1_000_000)}b: 2`), /more than 1000000 keys, values/)
+  })
+
   it('means the same in each encoding and with each line end in which editors and Windows save it', async () => {
     const text =
       'node: app@10.0.0.1 # Zürich\ntopologies:\n  web: { sources: [static: { nodes: [{ node: a@h, meta: { city: Zürich } }] }] }\n'
