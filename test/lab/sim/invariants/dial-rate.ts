@@ -14,6 +14,7 @@ export const dialRate: Invariant = {
     const dials = new Map<string, number[]>()
     const ups = new Map<string, number[]>()
     const forgotten = new Map<string, number[]>()
+    const renewals = new Map<string, number[]>()
 
     function recent(all: Map<string, number[]>, key: string): number[] {
       const kept = (all.get(key) ?? []).filter((at) => at > time.now() - WINDOW_MS)
@@ -39,13 +40,16 @@ export const dialRate: Invariant = {
         if (underWay > policy.dialsPerRound) report({ message: `${self} has ${underWay} dials under way`, plan })
         for (const { type, node } of plan.events) {
           if (type === 'member_forgotten') recent(forgotten, `${self} ${node}`).push(time.now())
+          if (type === 'member_renewed') recent(renewals, `${self} ${node}`).push(time.now())
         }
         for (const { node } of plan.connect) {
           const key = `${self} ${node}`
           const made = recent(dials, key)
           made.push(time.now())
           // The first six waits add up to less than `maxWait`. Each later wait is at least half of it.
-          const usual = 7 + WINDOW_MS / (policy.maxWait / 2) + 2 * recent(ups, key).length
+          // A node that is listed with a new id has restarted, so it gets the short waits once more.
+          const quick = recent(renewals, key).length > 0 ? 14 : 7
+          const usual = quick + WINDOW_MS / (policy.maxWait / 2) + 2 * recent(ups, key).length
           const allowed = recent(forgotten, key).length > 0 ? Math.max(usual, ALLOWED_IF_FORGOTTEN) : usual
           if (made.length > allowed)
             report({ message: `${self} dialled ${node} ${made.length} times in a minute`, plan })
