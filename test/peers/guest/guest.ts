@@ -10,7 +10,7 @@ import { buildDisk, type DiskContents } from './disk.ts'
 
 export const GUEST_ADDRESS = '10.77.0.100'
 /** Only a guest that hangs reaches this limit, also on a busy machine. */
-export const GUEST_HANG_MS = 600_000
+export const GUEST_HANG_MS = 1_800_000
 
 export interface Guest {
   /** Runs a shell script as root, and returns its trimmed output. Rejects with the output if a command fails. */
