@@ -7,7 +7,15 @@ import { delimiter, dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { pack } from './package/installed.ts'
 import { runQueues } from './support/queues.ts'
-import { BACKGROUND, CPU_BOUND, FULL_ONLY, GUARANTEES, START_FIRST, UNIT_TESTS } from './support/suites.ts'
+import {
+  BACKGROUND,
+  CPU_BOUND,
+  FULL_ONLY,
+  GUARANTEES,
+  LAST_IN_FULL_RUN,
+  START_FIRST,
+  UNIT_TESTS,
+} from './support/suites.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const WORLD_TESTS = 'test/**/*.world.test.ts'
@@ -60,11 +68,12 @@ async function runWorldTests(): Promise<boolean> {
   process.env.BUILT_CLI = cli
 
   console.log('Running the tests with real programs...')
+  const last = isFull ? LAST_IN_FULL_RUN : []
   const queues = [
     // These wait for real programs most of the time, so two cores can run five.
-    { files: testFiles([WORLD_TESTS], [...GUARANTEES, ...CPU_BOUND, ...BACKGROUND]), concurrency: 5 },
+    { files: testFiles([WORLD_TESTS], [...GUARANTEES, ...CPU_BOUND, ...BACKGROUND, ...last]), concurrency: 5 },
     { files: testFiles(GUARANTEES), concurrency: 1 },
-    { files: testFiles(CPU_BOUND), concurrency: 1 },
+    { files: [...testFiles(CPU_BOUND), ...last], concurrency: 1 },
     { files: testFiles(BACKGROUND), concurrency: 2, imports: ['low-priority.ts'] },
   ]
   return await runQueues(queues, WORLD_TIMEOUT_MS)

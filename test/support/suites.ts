@@ -47,6 +47,9 @@ export const CPU_BOUND: readonly string[] = [
   'test/peers/containers/docker.world.test.ts',
 ]
 
+/** In the full run, moto must list megabytes within the store's timeout. These wait until the machine is less busy. */
+export const LAST_IN_FULL_RUN: readonly string[] = ['test/contract/dynamodb-store.world.test.ts']
+
 /** World tests that only compute. They run at the lowest priority, so they must not depend on a real timeout. */
 export const BACKGROUND: readonly string[] = [
   'test/lab/sim/*.world.test.ts',
