@@ -3,8 +3,9 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Plan, PlanInput } from '../../../core/plan/types.ts'
 
 /**
- * A record of what the sources answered to an agent, and of what the agent decided. It follows the rules in docs/removal.md, and uses no
- * code of the core. Its counts are lower limits: the core may wait longer before a removal, but not shorter.
+ * A record of what the sources answered to an agent, and of what the agent decided. It follows the rules in
+ * docs/removal.md, and uses no code of the core. Its counts are lower limits: the core may wait longer before a
+ * removal, but not shorter.
  */
 export interface AgentRecord {
   readonly sources: Map<string, SourceRecord>

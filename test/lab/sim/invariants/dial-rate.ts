@@ -2,8 +2,8 @@ import type { NodeName } from '../../../../core/model/node-name.ts'
 import type { Invariant } from '../invariant.ts'
 
 const WINDOW_MS = 60_000
-// A known limit (rule 5): a node that was forgotten and is listed again is dialled with the shortest waits again. If every second
-// answer lists it, every 5 s, this happens seven times a minute at most, with six dials each time.
+// A known limit (rule 5): a node that was forgotten and is listed again is dialled with the shortest waits again. If
+// every second answer lists it, every 5 s, this happens seven times a minute at most, with six dials each time.
 const ALLOWED_IF_FORGOTTEN = 42
 
 /** Counts the dials of each peer in the last minute, and the dials that run at the same time. */
