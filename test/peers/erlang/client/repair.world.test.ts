@@ -4,7 +4,17 @@ import { describe, it } from 'node:test'
 import { releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
-import { COOKIE, failedDials, labSuite, openLab, PATIENT, statusOf, untilDialsFail, untilStatus } from './client-lab.ts'
+import {
+  COOKIE,
+  failedDials,
+  filterPackets,
+  labSuite,
+  openLab,
+  PATIENT,
+  statusOf,
+  untilDialsFail,
+  untilStatus,
+} from './client-lab.ts'
 import { lossesOf, meshOf } from './erlang-client.ts'
 
 const FAST_REMOVAL = { interval: '200ms', policy: { grace: '1s', confirm: '2s' } }
@@ -117,6 +127,18 @@ for (const otp of releases) {
       await wrong.evaluate(`erlang:set_cookie(${COOKIE})`)
       await meshOf([first, wrong])
       assert.equal(await statusOf(first, 'troubles'), '#{}')
+    })
+
+    it('logs a wrong cookie once, also after a warning about the closed port of that node', async (t) => {
+      const lab = await openLab(t, otp, { listed: [1, 2], web: FAST_REMOVAL })
+      const [first] = await Promise.all([lab.boot(1), lab.boot(2, { client: 'none', cookie: 'wrong' })])
+      const openPort = filterPackets(lab.host(2), 'tcp dport != 4369 reject with tcp reset')
+      await lab.start(first)
+      await until('a warning about the port', () => /WARNING REPORT.*\s+rollcall: Cannot connect/.test(first.output()))
+      openPort()
+      await untilStatus(first, 'troubles', /cookie_rejected/)
+      await untilDialsFail(first, 2)
+      assert.equal(first.output().match(/WARNING REPORT.*\s+rollcall: .*cookie_rejected/g)?.length, 1)
     })
   })
 }
