@@ -2,6 +2,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
+import { gzipSync } from 'node:zlib'
 import { startUpstream } from '../../support/upstream.ts'
 import { type Child, cpuMs, lineOf, type Serving, startNode, startServer } from './child.ts'
 import { type Figure, formatMs, median, type Skipped } from './figure.ts'
@@ -73,6 +74,7 @@ export async function fleetFigures(place: Place): Promise<(Figure | Skipped)[]> 
       ...quiet,
       ratio('a registration, until the last agent has the short list', [fewMs, median(floors)], formatMs),
       ratio(`the same with ${AGENTS} nodes in the list, compared with the short one`, [fullMs, fewMs], formatMs),
+      await listSizeFigure(served),
     ]
   } finally {
     for (const child of started) await child.end()
@@ -116,8 +118,29 @@ async function quietFigures([served, bare]: [Serving, Serving], asked: () => num
   ]
 }
 
-function bodyOf(): string {
-  return JSON.stringify({ id: crypto.randomUUID(), address: { host: '10.1.2.3', port: 4_370 } })
+/** The function compresses a list only once it has been requested a few times. */
+async function fetchCompressed({ url }: Serving): Promise<Response> {
+  for (let attempt = 0; attempt < 10; attempt++) {
+    const response = await fetch(`${url}${PATH}`)
+    if (response.headers.get('content-encoding') === 'gzip') return response
+    await response.arrayBuffer()
+  }
+  throw new Error('The function did not compress its list. Set FLEET to at least 100.')
+}
+
+async function listSizeFigure(server: Serving): Promise<Figure> {
+  const response = await fetchCompressed(server)
+  const sent = Number(response.headers.get('content-length'))
+  const { members } = (await response.json()) as { members: { node: string }[] }
+  const names = gzipSync(JSON.stringify(members.map(({ node }) => node))).length
+  const format = (bytes: number) => `${Math.round(bytes / 1_000)} KB`
+  return ratio('compressed size of that list, compared with its names alone', [sent, names], format)
+}
+
+/** Each node has its own address, because a shared one would make the list compress better than a real one. */
+function bodyOf(nodeOrPath: string): string {
+  const [, host] = nodeOrPath.split('@')
+  return JSON.stringify({ id: crypto.randomUUID(), address: { host, port: 4_370 } })
 }
 
 async function registerAll({ url }: Serving): Promise<void> {
@@ -129,7 +152,7 @@ let registered = 0
 
 async function register({ url }: Serving): Promise<string> {
   const node = `app@10.2.0.${registered++}`
-  const response = await fetch(`${url}${PATH}/${node}`, { method: 'PUT', body: bodyOf() })
+  const response = await fetch(`${url}${PATH}/${node}`, { method: 'PUT', body: bodyOf(node) })
   if (!response.ok) throw new Error(`expected a lease for ${node}, got ${response.status} ${await response.text()}`)
   const { revision } = (await response.json()) as { revision: string }
   return `W/"${revision}"`

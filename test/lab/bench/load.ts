@@ -17,9 +17,9 @@ export function requestsPerSecond(
 /** Sends a PUT to each path, with a body of its own, like `sendAll`. */
 export async function putAll(
   url: string,
-  { paths, body, connections }: { paths: readonly string[]; body: () => string; connections: number },
+  { paths, body, connections }: { paths: readonly string[]; body: (path: string) => string; connections: number },
 ): Promise<void> {
-  const requests = paths.map((path) => requestOf(`${url}${path}`, { method: 'PUT', body: body() }))
+  const requests = paths.map((path) => requestOf(`${url}${path}`, { method: 'PUT', body: body(path) }))
   await sendAll(url, { requests, expected: 200, connections })
 }
 
