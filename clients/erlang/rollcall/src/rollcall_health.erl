@@ -8,7 +8,7 @@
 -export([new/0, report/3, sent/2, watch/1, check/2]).
 -export_type([health/0, report/0]).
 
--define(VERSION, "0.4.0").
+-define(VERSION, "0.5.0").
 -define(MAX_MISSING, 10).
 -define(INTERVAL, 5000).
 
