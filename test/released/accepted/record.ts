@@ -2,7 +2,7 @@
 //   node test/released/accepted/record.ts VERSION-COMMIT [CHECKOUT]
 // CHECKOUT is a directory with that release and its dependencies, by default this one. The release needs its
 // `surface/` first.
-import { cpSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { releaseDirectory } from '../release-directory.ts'
 import { entriesOf, readTypes } from '../surface/types.ts'
@@ -39,5 +39,4 @@ writeFileSync(join(directory, 'accepted/values.json'), `${JSON.stringify(accepte
 types.close()
 
 // Deployed nodes keep this client, so tests run it against later functions and beside later clients.
-const client = join(root, 'clients/erlang/rollcall/src')
-for (const file of globSync('*.erl', { cwd: client })) cpSync(join(client, file), join(directory, 'erlang', file))
+cpSync(join(root, 'clients/erlang/rollcall/src'), join(directory, 'erlang'), { recursive: true })
