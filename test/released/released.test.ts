@@ -7,6 +7,8 @@ import { delimiter, dirname, join, relative } from 'node:path'
 import { after, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { parseAllDocuments } from 'yaml'
+import { readStateFile } from '../../agent/run/state-file.ts'
+import { createLog } from '../../agent/run/log.ts'
 import { matches } from '../../core/common/glob.ts'
 import { parseConfig } from '../../core/config/config.ts'
 import { parseState } from '../../core/plan/state-schema.ts'
@@ -107,8 +109,18 @@ for (const release of releases) {
       if (open !== undefined) {
         const skip = file === 'postgres.sql' && missingPrograms('postgres')
         test(`is the registry in ${name}`, { skip }, async (t) => {
-          const { members } = await (await open(path, t)).look(STORED_AT)
+          const registry = await open(path, t)
+          const { members } = await registry.look(STORED_AT)
           assert.deepEqual(members, JSON.parse(readFileSync(join(path, '../members.json'), 'utf8')))
+          const reportsFile = join(path, '../reports.json')
+          if (!existsSync(reportsFile)) return
+          const reports = JSON.parse(readFileSync(reportsFile, 'utf8'))
+          for (const { node } of members) assert.deepEqual(await registry.reportOf(node), reports[node])
+        })
+      } else if (file === 'paused-state.json') {
+        test(`is the state of a paused agent in ${name}`, async () => {
+          const { saved, isPaused } = await readStateFile(path, createLog('silent'))
+          assert.deepEqual({ ...saved, paused: isPaused }, JSON.parse(readFileSync(path, 'utf8')))
         })
       } else if (file.endsWith('state.json')) {
         test(`is the state in ${name}, but for names that have ended`, () => {

@@ -26,6 +26,9 @@ export const REGISTRATIONS: readonly object[] = [
       meta,
     })),
     { unknown: true },
+    ...[null, 'x', {}, { version: '', connected: 0 }, { version: 'ü', connected: 2, expected: 1, unknown: true }].map(
+      (report) => ({ report }),
+    ),
   ].map((fields) => ({ id: '1', ...fields })),
 ]
 
