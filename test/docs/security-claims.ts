@@ -357,6 +357,6 @@ export const ERLANG_LIMITS: Readonly<Record<string, readonly Omit<Limit, 'test'>
     { text: '10,000 lines per plan', name: 'MAX_LINES', file: 'clients/erlang/rollcall/src/rollcall_text.erl' },
   ],
   "Erlang client's atoms": [
-    { text: '100,000 node names', name: 'MAX_NAMES', file: 'clients/erlang/rollcall/src/rollcall_client.erl' },
+    { text: '100,000 node names', name: 'MAX_NAMES', file: 'clients/erlang/rollcall/src/rollcall_view.erl' },
   ],
 }

@@ -42,6 +42,7 @@ export const GUARANTEES: readonly string[] = ['test/guarantees/*.world.test.ts']
 export const CPU_BOUND: readonly string[] = [
   'test/package/{clone,deployed,entries,everywhere,examples,first-deploy,git,managers,package,release}.world.test.ts',
   'test/infra/aws.world.test.ts',
+  'test/clients/erlang/checks.world.test.ts',
   'test/lab/fuzz/fuzz.world.test.ts',
   'test/peers/systemd/units.world.test.ts',
   'test/peers/containers/docker.world.test.ts',

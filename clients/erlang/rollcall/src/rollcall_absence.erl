@@ -9,9 +9,9 @@
 %% Invariant: silence changes nothing that is known about a node. Only the node or its host can say that it has stopped.
 -module(rollcall_absence).
 
--export([new/1, connected/2, announced/3, dial_failed/4, retain/2, unchecked/2, checked/4]).
+-export([new/1, connected/2, announced/3, dial_failed/4, retain/3, unchecked/3, checked/4]).
 -export([retired/1, is_retired/2, is_stopped/2, is_gone/2, is_refusing/2, explain/2]).
--export_type([absences/0]).
+-export_type([absences/0, members/0]).
 
 %% How long a listed node may be away without a warning. As in the agent, it outlasts a default lease or DNS TTL.
 -define(GRACE, 60000).
@@ -34,6 +34,7 @@
     revision = none :: none | string()
 }).
 -opaque absences() :: #{Name :: binary() => #absence{}}.
+-type members() :: {Revision :: none | string(), {complete, [binary()]} | unknown}.
 
 %% The nodes that are already connected have announced their intent before the client could receive it.
 -spec new([node()]) -> absences().
@@ -51,9 +52,9 @@ announced(Node, Intent, Absences) ->
     Absences#{atom_to_binary(Node) => #absence{is_staying = Intent =:= stays}}.
 
 %% Records a failed dial, and returns its log level.
--spec dial_failed(node(), {rollcall_handshake:reach(), Cause :: atom()}, Now :: integer(), absences()) ->
+-spec dial_failed(node(), {rollcall_handshake:reach(), Cause :: atom()}, rollcall_view:world(), absences()) ->
     {info | warning, absences()}.
-dial_failed(Node, {Reach, Cause}, Now, Absences) ->
+dial_failed(Node, {Reach, Cause}, #{now := Now, connected := Connected}, Absences) ->
     Name = atom_to_binary(Node),
     #absence{reach = Known, is_staying = IsLost} = Before = find(Name, Absences),
     Since = failing_since(Before, Now),
@@ -66,7 +67,7 @@ dial_failed(Node, {Reach, Cause}, Now, Absences) ->
         cause = Cause,
         failing_since = Since
     },
-    case lists:member(Node, nodes(connected)) of
+    case lists:member(Node, Connected) of
         true -> {info, Absences};
         false when Reach =:= running; IsLost; IsOverdue -> {warning, Absences#{Name => Absence}};
         false -> {info, Absences#{Name => Absence}}
@@ -77,25 +78,25 @@ failing_since(#absence{listing = listed, failing_since = Since}, _) -> Since;
 failing_since(_, _) -> none.
 
 %% Forgets the nodes that are neither connected nor among the peers of a plan.
--spec retain([binary()], absences()) -> absences().
-retain(Peers, Absences) ->
-    maps:with(Peers ++ names(nodes(connected)), Absences).
+-spec retain([binary()], [node()], absences()) -> absences().
+retain(Peers, Connected, Absences) ->
+    maps:with(Peers ++ names(Connected), Absences).
 
 %% The absent nodes that have not been looked up in this revision of the members.
--spec unchecked(none | string(), absences()) -> [binary()].
-unchecked(Revision, Absences) ->
-    [Name || {Name, #absence{revision = Own}} <- maps:to_list(absent(Absences)), Own =/= Revision].
+-spec unchecked(none | string(), [node()], absences()) -> [binary()].
+unchecked(Revision, Connected, Absences) ->
+    [Name || {Name, #absence{revision = Own}} <- maps:to_list(absent(Connected, Absences)), Own =/= Revision].
 
 %% Records which of these nodes the sources list. Without a complete list, all count as listed.
--spec checked([binary()], none | string(), {complete, [binary()]} | unknown, absences()) -> absences().
-checked(Names, Revision, Members, Absences) ->
-    Check = fun(Name, Absence) -> Absence#absence{listing = listing(Name, Members), revision = Revision} end,
-    maps:merge(Absences, maps:map(Check, maps:with(Names, absent(Absences)))).
+-spec checked([binary()], members(), rollcall_view:world(), absences()) -> absences().
+checked(Names, {Revision, Members}, #{self := Self, connected := Connected}, Absences) ->
+    Check = fun(Name, Absence) -> Absence#absence{listing = listing(Name, Self, Members), revision = Revision} end,
+    maps:merge(Absences, maps:map(Check, maps:with(Names, absent(Connected, Absences)))).
 
-listing(_, unknown) ->
+listing(_, _, unknown) ->
     listed;
-listing(Name, {complete, Members}) ->
-    case {lists:member(Name, Members), lists:member(atom_to_binary(node()), Members)} of
+listing(Name, Self, {complete, Members}) ->
+    case {lists:member(Name, Members), lists:member(atom_to_binary(Self), Members)} of
         {true, _} -> listed;
         {false, true} -> delisted;
         {false, false} -> omitted
@@ -139,8 +140,8 @@ explain(Name, Absences) ->
 find(Name, Absences) ->
     maps:get(Name, Absences, #absence{}).
 
-absent(Absences) ->
-    maps:without(names(nodes(connected)), Absences).
+absent(Connected, Absences) ->
+    maps:without(names(Connected), Absences).
 
 names(Nodes) ->
     [atom_to_binary(Node) || Node <- Nodes].

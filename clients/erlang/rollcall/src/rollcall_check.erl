@@ -34,7 +34,7 @@ run(#{contact := Contact, members := OtherNodes} = Other, Listed) ->
     Theirs = [Contact | (OtherNodes -- [node(), Contact]) -- OwnNodes],
     Check = #{checker => node(), contact => Contact, sides => {Ours, Theirs}, phase => probing},
     Nodes = lists:sort([{Node, Own} || Node <- Ours] ++ [{Node, Other} || Node <- Theirs]),
-    Replies = lists:append(rollcall_parallel:map(fun(Each) -> enlist(Each, Check, Listed) end, Nodes)),
+    Replies = lists:append(rollcall_job:map(fun(Each) -> enlist(Each, Check, Listed) end, Nodes)),
     Members = [Member || {Member, _} <- Replies],
     Sides = lists:partition(fun(#member{group = Group}) -> Group =:= Own end, Members),
     %% Each node may see two checks in a different order, so the one with the lowest name decides which is the duplicate.
@@ -67,7 +67,7 @@ is_member(#member{node = Node} = Member, Listed) ->
     end.
 
 probe_sides({Ours, Theirs} = Sides, Other, Check) ->
-    Results = rollcall_parallel:map(fun probe_pair/1, [{A, B} || A <- Ours, B <- Theirs]),
+    Results = rollcall_job:map(fun probe_pair/1, [{A, B} || A <- Ours, B <- Theirs]),
     case [lists:sort([Forth, Back]) || {failed, Forth, Back} <- Results] of
         [] -> commit(Sides, [Dial || {ok, Dial} <- Results], Other, Check);
         Broken -> hold(lists:min(Broken))
@@ -82,7 +82,7 @@ probe_pair({#member{has_client = false} = A, #member{has_client = true} = B}) ->
 probe_pair({A, B}) ->
     Forth = fun() -> probe({A, B#member.node}) end,
     Back = fun() -> probe({B, A#member.node}) end,
-    rollcall_parallel:race(Forth, Back, ?HEAD_START).
+    rollcall_job:race(Forth, Back, ?HEAD_START).
 
 probe({#member{has_client = HasClient} = From, To} = Dial) ->
     Call = fun(Module, Function, Arguments) ->
@@ -105,7 +105,7 @@ probe({#member{has_client = HasClient} = From, To} = Dial) ->
 
 hold([{#member{node = A} = First, Forth}, {#member{node = B} = Second, Back}]) ->
     IsRunning = fun(Member) -> call(Member, {erlang, node, []}, ?RESPONSE) =/= {error, down} end,
-    case rollcall_parallel:map(IsRunning, [First, Second]) of
+    case rollcall_job:map(IsRunning, [First, Second]) of
         [true, true] ->
             Format =
                 "~ts and ~ts cannot reach each other, so their groups stay apart: the first ~s, and the second ~s. "
@@ -130,7 +130,7 @@ commit({Ours, Theirs}, Dials, Other, #{sides := {OwnNodes, _}} = Check) ->
     case {has(has_conflict, Replies), added(nodes(), Known), rollcall_group:members(Other)} of
         {false, [], {ok, Members}} ->
             Late = added([Node || #{arriving := Nodes} <- Replies, Node <- Nodes] ++ Members, Known),
-            Results = rollcall_parallel:map(fun probe/1, [{From, To} || From <- Ours, To <- Late]),
+            Results = rollcall_job:map(fun probe/1, [{From, To} || From <- Ours, To <- Late]),
             case [Failure || {#member{}, _} = Failure <- Results] of
                 [] ->
                     dial_pairs(Dials, Other),
@@ -151,7 +151,7 @@ dial_pairs(Dials, Other) ->
     Lock = {global, self()},
     IsOneWay = lists:any(fun({#member{group = Group}, _}) -> Group =:= Other end, Dials),
     IsLocked = IsOneWay andalso global:set_lock(Lock, [node()], ?LOCK_RETRIES),
-    rollcall_parallel:map(fun dial/1, Dials),
+    rollcall_job:map(fun dial/1, Dials),
     [global:del_lock(Lock, [node()]) || IsLocked].
 
 %% A simultaneous join may still fail, so its nodes are dialled only once they are members. If that join is the later
@@ -164,14 +164,14 @@ connect_late(Ours, Probed, Known, Other) ->
             false -> dial({#member{node = Node, group = Other}, Member#member.node})
         end
     end,
-    rollcall_parallel:map(Dial, [{Member, Node} || Member <- Ours, Node <- Joined]).
+    rollcall_job:map(Dial, [{Member, Node} || Member <- Ours, Node <- Joined]).
 
 dial({From, To}) ->
     call(From, {net_kernel, connect_node, [To]}, net_kernel:connecttime() + ?RESPONSE).
 
 announce(Members, Check) ->
     Announce = fun(Member) -> call(Member, {rollcall_join, announce, [Check]}, ?RESPONSE) end,
-    Replies = rollcall_parallel:map(Announce, [Member || #member{has_client = true} = Member <- Members]),
+    Replies = rollcall_job:map(Announce, [Member || #member{has_client = true} = Member <- Members]),
     [Reply || {ok, Reply} <- Replies].
 
 has(Flag, Replies) ->

@@ -54,7 +54,7 @@ open(Node, Refused) ->
 
 describe(Node, Channel) ->
     Calls = [{erlang, nodes, []}, {rollcall_join, is_waiting, []} | ?SETTINGS],
-    case rollcall_parallel:map(fun(Call) -> call_contact(Channel, Call, 0) end, Calls) of
+    case rollcall_job:map(fun(Call) -> call_contact(Channel, Call, 0) end, Calls) of
         [{ok, Peers}, Waiting, {ok, Environment}, {ok, PublishType}] ->
             Group = #{contact => Node, members => [Node | Peers], channel => Channel},
             case {is_full_mesh([Environment, PublishType]), Waiting} of
@@ -78,7 +78,7 @@ close_stale(#{channel := Channel} = Group) ->
         apply(erlang, send, Arguments),
         call_contact(Channel, {erlang, send, Arguments}, 0)
     end,
-    rollcall_parallel:map(Send, shared(Group)),
+    rollcall_job:map(Send, shared(Group)),
     {ok, await_apart(Group, erlang:monotonic_time(millisecond) + ?STALE_WAIT)}.
 
 await_apart(Group, Deadline) ->

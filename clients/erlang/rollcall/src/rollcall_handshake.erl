@@ -84,7 +84,7 @@ reach(Node, Timeout) ->
             _:_ -> unknown
         end
     end,
-    rollcall_parallel:within(Timeout, Ask, unknown).
+    rollcall_job:within(Timeout, Ask, unknown).
 
 %% `erl_epmd:port_please/2' has the same result for a missing name as for an unreachable host.
 ask_host(Node) ->
@@ -163,7 +163,7 @@ locate(Call, Node, Deadline) ->
                 _:Reason -> {error, Reason}
             end
         end,
-        rollcall_parallel:within(remaining(Deadline), Try, timeout)
+        rollcall_job:within(remaining(Deadline), Try, timeout)
     end,
     case Ask(Resolver, address_please, [Name, Host, family()]) of
         {ok, Ip, Port, _} ->

@@ -5,7 +5,7 @@
 %% two reports show it.
 -module(rollcall_health).
 
--export([new/0, report/3, sent/2, watch/1, check/2]).
+-export([report/4, sent/2, next_at/1, is_news/2]).
 -export_type([health/0, report/0]).
 
 -define(VERSION, "0.5.0").
@@ -20,21 +20,13 @@
     disconnects => rollcall_disconnects:disconnects(),
     first_peer := binary() | none
 }.
--record(health, {
-    sent = none :: report() | none,
-    sent_at :: integer(),
-    %% Whether a `check_health' message is on its way.
-    is_watching = false :: boolean()
-}).
+-record(health, {sent :: report() | none, sent_at :: integer()}).
 -opaque health() :: #health{}.
 
--spec new() -> health().
-new() ->
-    #health{sent_at = now_ms()}.
-
--spec report(Expected :: [binary()], rollcall_absence:absences(), rollcall_disconnects:disconnects()) -> report().
-report(Expected, Absences, Disconnects) ->
-    Absent = Expected -- [atom_to_binary(Node) || Node <- nodes(connected)],
+-spec report(Expected :: [binary()], [node()], rollcall_absence:absences(), rollcall_disconnects:disconnects()) ->
+    report().
+report(Expected, Nodes, Absences, Disconnects) ->
+    Absent = Expected -- [atom_to_binary(Node) || Node <- Nodes],
     Connected = Expected -- Absent,
     Explained = [{Name, rollcall_absence:explain(Name, Absences)} || Name <- lists:sort(Absent)],
     {Unexpected, Others} = lists:partition(fun({_, {_, IsUnexpected}}) -> IsUnexpected end, Explained),
@@ -47,30 +39,16 @@ report(Expected, Absences, Disconnects) ->
         first_peer => if Connected =:= [] -> none; true -> lists:min(Connected) end
     }.
 
--spec sent(report() | none, health()) -> health().
-sent(Report, Health) ->
-    Health#health{sent = Report, sent_at = now_ms()}.
+-spec sent(report() | none, Now :: integer()) -> health().
+sent(Report, Now) ->
+    #health{sent = Report, sent_at = Now}.
 
-%% Sends `check_health' to the caller as soon as another report may be sent.
--spec watch(health()) -> health().
-watch(#health{is_watching = true} = Health) ->
-    Health;
-watch(#health{sent_at = SentAt} = Health) ->
-    erlang:send_after(max(0, SentAt + ?INTERVAL - now_ms()), self(), check_health),
-    Health#health{is_watching = true}.
+%% When another report may be sent.
+-spec next_at(health()) -> integer().
+next_at(#health{sent_at = SentAt}) ->
+    SentAt + ?INTERVAL.
 
-%% Handles `check_health', given the current report.
--spec check(report() | none, health()) -> {due | not_due, health()}.
-check(Report, #health{sent = Sent, sent_at = SentAt} = Health) ->
-    Checked = Health#health{is_watching = false},
-    case {is_news(Report, Sent), now_ms() - SentAt >= ?INTERVAL} of
-        {false, _} -> {not_due, Checked};
-        {true, false} -> {not_due, watch(Checked)};
-        {true, true} -> {due, Checked}
-    end.
-
+%% Whether a report is worth a request of its own.
+-spec is_news(report() | none, health()) -> boolean().
 is_news(none, _) -> false;
-is_news(#{missing := Missing} = Report, Sent) -> Missing =/= [] orelse Report =/= Sent.
-
-now_ms() ->
-    erlang:monotonic_time(millisecond).
+is_news(#{missing := Missing} = Report, #health{sent = Sent}) -> Missing =/= [] orelse Report =/= Sent.

@@ -5,7 +5,7 @@
 -module(rollcall_http).
 
 -export([open/1, call/2, retry_after/2, revision/1]).
--export_type([http/0]).
+-export_type([http/0, result/0]).
 
 -opaque http() :: #{
     server := rollcall_http_socket:server(),

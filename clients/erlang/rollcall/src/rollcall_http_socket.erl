@@ -56,7 +56,7 @@ open(Host, Port, Deadline) ->
     {gen_tcp, require(Result)}.
 
 either_family(Ipv6, Ipv4) ->
-    case rollcall_parallel:race(Ipv6, Ipv4, ?IPV6_HEAD_START) of
+    case rollcall_job:race(Ipv6, Ipv4, ?IPV6_HEAD_START) of
         {ok, _} = Success -> Success;
         {failed, Error, {error, nxdomain}} -> Error;
         {failed, _, Error} -> Error

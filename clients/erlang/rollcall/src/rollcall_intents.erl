@@ -12,8 +12,8 @@
 -module(rollcall_intents).
 
 -export([announce/2, announce_leave/0, announce_shutdown/0, acknowledge/1]).
--export([record/2, has_left/2, leave_notices/1, leavers/1, has_restarted/1]).
--export_type([intents/0]).
+-export([record/3, has_left/3, leave_notices/2, leavers/1, has_restarted/1]).
+-export_type([intents/0, notice/0]).
 
 -type notice() :: {leaves, At :: integer(), Sender :: pid()}.
 -type intents() :: #{node() => stays | notice()}.
@@ -55,20 +55,18 @@ await_acks([_ | Others]) ->
     end.
 
 %% Records the intent of a node.
-record({Node, leaves, Sender}, Intents) ->
-    acknowledge(Sender),
-    Intents#{Node => {leaves, now_ms(), Sender}};
-record({Node, stays, _}, Intents) ->
-    Intents#{Node => stays};
-record(_, Intents) ->
-    Intents.
+-spec record({node(), atom(), pid()}, Now :: integer(), intents()) -> intents().
+record({Node, leaves, Sender}, Now, Intents) -> Intents#{Node => {leaves, Now, Sender}};
+record({Node, stays, _}, _, Intents) -> Intents#{Node => stays};
+record(_, _, Intents) -> Intents.
 
-has_left(Node, Intents) ->
-    leave_notices(maps:with([Node], Intents)) =/= [].
+-spec has_left(node(), Now :: integer(), intents()) -> boolean().
+has_left(Node, Now, Intents) ->
+    leave_notices(Now, maps:with([Node], Intents)) =/= [].
 
 %% Returns the age of each current leave notice, in ms.
-leave_notices(Intents) ->
-    Now = now_ms(),
+-spec leave_notices(Now :: integer(), intents()) -> [{node(), integer()}].
+leave_notices(Now, Intents) ->
     [{Node, Now - At} || {Node, {leaves, At, _}} <- maps:to_list(Intents), Now - At < ?LEAVING].
 
 %% The nodes whose last intent was to leave, however long ago.
@@ -93,6 +91,3 @@ creation_of(Pid) ->
 %% Neither connects to a node nor waits for one that is stuck.
 send(To, Message) ->
     erlang:send(To, Message, [noconnect, nosuspend]).
-
-now_ms() ->
-    erlang:monotonic_time(millisecond).

@@ -1,8 +1,8 @@
 %% @private The peers of the last plan, and what follows from them: the redials, `formed' and `joined'.
 -module(rollcall_peers).
 
--export([new/0, update/3, add/2, is_known/2, listed/1, to_redial/2, missing/3, expected/3]).
--export([is_formed/2, is_last/3, check_join/3]).
+-export([new/0, update/4, add/2, is_known/2, listed/1, to_redial/3, missing/4, expected/4]).
+-export([is_formed/3, is_last/3, check_join/3]).
 -export_type([peers/0]).
 
 -record(peers, {
@@ -22,26 +22,26 @@
 new() ->
     #peers{}.
 
-%% `Connected' has the connections in the plan's request.
--spec update(map(), [binary()], peers()) -> peers().
-update(#{formed := Formed, sources := Sources} = Plan, Connected, Before) ->
-    Peers = read(Plan, Before),
+%% `Judged' has the connections in the plan's request, and `Connected' the current ones.
+-spec update(map(), [binary()], [node()], peers()) -> peers().
+update(#{formed := Formed, sources := Sources} = Plan, Judged, Connected, Before) ->
+    Peers = read(Plan, Connected, Before),
     HasFailed = lists:member(<<"failed">>, maps:values(Sources)),
-    Peers#peers{was_formed = Formed, has_failed_source = HasFailed, judged = Connected}.
+    Peers#peers{was_formed = Formed, has_failed_source = HasFailed, judged = Judged}.
 
-read(#{peers := Listed, policy := {MinPeers, Reconnect}}, _) ->
+read(#{peers := Listed, policy := {MinPeers, Reconnect}}, _, _) ->
     #peers{listed = Listed, min_peers = MinPeers, reconnect = Reconnect};
 %% A function before 0.4.0 sends neither line, but its state has the name of each node that it has not forgotten. Its
 %% policy may forbid redials, so there are none.
-read(#{connect := Connect, state := State}, #peers{listed = Before}) ->
+read(#{connect := Connect, state := State}, Connected, #peers{listed = Before}) ->
     Strings = sets:from_list(binary:split(State, <<"\"">>, [global]), [{version, 2}]),
-    Known = [Name || Name <- Before ++ names(nodes(connected)), sets:is_element(Name, Strings)],
+    Known = [Name || Name <- Before ++ names(Connected), sets:is_element(Name, Strings)],
     #peers{listed = lists:usort([Name || {Name, _} <- Connect] ++ Known), min_peers = unknown}.
 
-%% Adds a peer until the next plan.
--spec add(node(), peers()) -> peers().
-add(Node, #peers{listed = Listed} = Peers) ->
-    Peers#peers{listed = Listed ++ (names([Node]) -- Listed)}.
+%% Adds peers until the next plan.
+-spec add([node()], peers()) -> peers().
+add(Nodes, #peers{listed = Listed} = Peers) ->
+    Peers#peers{listed = Listed ++ (names(Nodes) -- Listed)}.
 
 %% Whether the function has not forgotten a node. A member that has left is in its state, but not among the peers.
 -spec is_known(node(), binary() | none) -> boolean().
@@ -54,22 +54,22 @@ is_known(Node, State) ->
 listed(#peers{listed = Listed}) ->
     Listed.
 
--spec to_redial(peers(), intents()) -> [binary()].
-to_redial(#peers{reconnect = false}, _) ->
+-spec to_redial([node()], peers(), intents()) -> [binary()].
+to_redial(_, #peers{reconnect = false}, _) ->
     [];
-to_redial(Peers, Intents) ->
-    lists:filter(fun rollcall_text:is_name/1, staying(Peers, Intents) -- names(nodes(connected))).
+to_redial(Connected, Peers, Intents) ->
+    lists:filter(fun rollcall_text:is_name/1, staying(Peers, Intents) -- names(Connected)).
 
 %% The peers that should be connected and are not. A name that is not an atom yet has never been dialled.
--spec missing(peers(), intents(), absences()) -> [node()].
-missing(Peers, Intents, Absences) ->
-    Names = to_redial(Peers, Intents) -- rollcall_absence:retired(Absences),
+-spec missing([node()], peers(), intents(), absences()) -> [node()].
+missing(Connected, Peers, Intents, Absences) ->
+    Names = to_redial(Connected, Peers, Intents) -- rollcall_absence:retired(Absences),
     lists:flatmap(fun existing_node/1, Names).
 
 %% The peers that should be connected, whether they are or not.
--spec expected(peers(), intents(), absences()) -> [binary()].
-expected(Peers, Intents, Absences) ->
-    staying(Peers, Intents) -- (rollcall_absence:retired(Absences) -- names(nodes(connected))).
+-spec expected([node()], peers(), intents(), absences()) -> [binary()].
+expected(Connected, Peers, Intents, Absences) ->
+    staying(Peers, Intents) -- (rollcall_absence:retired(Absences) -- names(Connected)).
 
 existing_node(Name) ->
     try
@@ -80,20 +80,20 @@ existing_node(Name) ->
 
 %% Judges the connections without a new plan. A node with a client or an agent counts as a member too, because it may
 %% have joined since the last plan. Only a new connection can improve on that plan's verdict.
--spec is_formed(peers(), intents()) -> boolean().
-is_formed(#peers{min_peers = MinPeers, was_formed = WasFormed, judged = Judged} = Peers, Intents) ->
+-spec is_formed([node()], peers(), intents()) -> boolean().
+is_formed(Connected, #peers{min_peers = MinPeers, was_formed = WasFormed, judged = Judged} = Peers, Intents) ->
     Wanted = staying(Peers, Intents),
     IsMember = fun(Node) ->
         maps:get(Node, Intents, none) =:= stays orelse lists:member(atom_to_binary(Node), Wanted)
     end,
-    Members = names(lists:filter(IsMember, nodes(connected))),
-    Connected = length(Members),
+    Members = names(lists:filter(IsMember, Connected)),
+    Count = length(Members),
     HasGrown = Members -- Judged =/= [],
     case MinPeers of
         _ when not WasFormed, not HasGrown -> false;
-        none -> Connected > 0 orelse (WasFormed andalso Wanted =:= []);
-        unknown -> WasFormed andalso (Connected > 0 orelse Wanted =:= []);
-        _ -> Connected >= MinPeers
+        none -> Count > 0 orelse (WasFormed andalso Wanted =:= []);
+        unknown -> WasFormed andalso (Count > 0 orelse Wanted =:= []);
+        _ -> Count >= MinPeers
     end.
 
 %% Whether this node lacks only retired peers. It is then formed, as it will be when the function has forgotten them.

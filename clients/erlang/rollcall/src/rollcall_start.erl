@@ -1,12 +1,12 @@
 %% @private Watches a node until it has joined.
 %%
-%% The client gets `{Pid, {settled, Peers}}' whenever the dials are over and `global' is synced. It stops this process
+%% The client gets `{Pid, {settled, Peers}}' whenever the dials are over and `global' is synced. It stops this job
 %% once those peers are enough (`rollcall_peers:check_join/3'). It gets `{Pid, {unjoined, Message}}' if the application
 %% should not wait any longer for a member that seems to be dead. A dead node cannot be told from a slow one, so each
 %% wait is a share of `join_timeout'.
 -module(rollcall_start).
 
--export([start_link/1, stop/1, planned/3]).
+-export([start_link/1, planned/3]).
 
 %% How often the dials are looked at while the application waits, and afterwards.
 -define(TICK, 100).
@@ -27,16 +27,11 @@
 -spec start_link(pos_integer()) -> pid().
 start_link(Timeout) ->
     Start = #start{client = self(), timeout = Timeout, began_at = now_ms(), changed_at = now_ms()},
-    spawn_link(fun() ->
+    rollcall_job:start(fun() ->
         monitor(process, Start#start.client),
         ok = net_kernel:monitor_nodes(true),
         watch(Start#start{watcher = self()})
     end).
-
--spec stop(pid()) -> true.
-stop(Pid) ->
-    unlink(Pid),
-    exit(Pid, kill).
 
 %% Passes on a plan whose dials have begun. If it is not complete, other nodes may run although it lists none.
 -spec planned(pid(), [binary()], boolean()) -> ok.
@@ -107,7 +102,7 @@ sync([Peer | _], #start{changed_at = ChangedAt} = Start) ->
         true ->
             BeganAt = now_ms(),
             Sync = fun() -> {ok, global:sync()} end,
-            rollcall_parallel:race(Sync, fun() -> find_silent(Peer, Start) end, response_time(Start) div 2),
+            rollcall_job:race(Sync, fun() -> find_silent(Peer, Start) end, response_time(Start) div 2),
             %% `global' dials those only after the sync, so the wait begins again after a slow one.
             WasSlow = now_ms() - BeganAt > ?TICK,
             [self() ! synced || WasSlow],

@@ -8,12 +8,14 @@ import { NODEDOWNS, type Peer } from '../erlang.ts'
 import { environmentOf } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 
-const SOURCES = {
+/** The directory of each version's modules. */
+export const SOURCES = {
   current: fileURLToPath(new URL('../../../../clients/erlang/rollcall/src/', import.meta.url)),
-  released: fileURLToPath(new URL('../../../released/0.3.0-9a30122/erlang/', import.meta.url)),
+  '0.4.0': fileURLToPath(new URL('../../../released/0.4.0-220421c/erlang/', import.meta.url)),
+  '0.3.0': fileURLToPath(new URL('../../../released/0.3.0-9a30122/erlang/', import.meta.url)),
 }
 
-/** Today's client, or that of 9a30122. */
+/** Today's client, or a released one. */
 export type ClientVersion = keyof typeof SOURCES
 
 /** The client for Erlang, compiled into `directory`. `flags` make its modules known to `erl`. */

@@ -26,6 +26,8 @@ const COOKIE = 'faults'
 const QUERY = 'app.mesh.test'
 const [FIRST, SECOND, THIRD] = ['127.0.0.11', '127.0.0.12', '127.0.0.13'] as const
 const ALL = [FIRST, SECOND, THIRD]
+// The client plans after each disconnect.
+const REQUEST_PLAN = 'rollcall_agent ! {nodedown, guest@host, []}'
 
 describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), timeout: 600_000 }, () => {
   let client: CompiledClient
@@ -289,13 +291,13 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     await startClient(first, `url => "${url}", topology => web`)
     for (reply of responses) {
       const before = asked
-      await first.evaluate('rollcall_agent ! plan')
+      await first.evaluate(REQUEST_PLAN)
       await until('the client to ask', () => asked > before)
       await until('the client to report it', async () => /plan =>/.test(await first.evaluate('rollcall:status()')))
     }
     await meshOf(peers)
     reply = (response) => response.end(`${order}\n`)
-    await first.evaluate('rollcall_agent ! plan')
+    await first.evaluate(REQUEST_PLAN)
     await until('the node to leave', async () => (await first.evaluate('nodes()')) === '[]')
   })
 

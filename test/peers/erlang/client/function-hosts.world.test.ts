@@ -55,7 +55,7 @@ async function serveLambda(t: TestContext, first: object) {
 }
 
 /** Starts the nodes A and B, which have the client's code but do not run it yet. */
-async function startNodes(t: TestContext, otp: string, client: 'current' | 'released') {
+async function startNodes(t: TestContext, otp: string, client: 'current' | '0.3.0') {
   const epmd = await startEpmd()
   t.after(() => epmd.stop())
   const { flags, remove } = await compileClient(otp, client)
@@ -82,7 +82,7 @@ for (const otp of releases) {
 
     for (const [client, gzipStatus] of [
       ['current', 200],
-      ['released', 400],
+      ['0.3.0', 400],
     ] as const) {
       it(`the ${client} client connects a new member after it has begun to compress its requests`, async (t) => {
         const [a, b] = await startNodes(t, otp, client)
@@ -102,7 +102,7 @@ for (const otp of releases) {
 for (const otp of new Set([...releases, process.env.OTP ?? '27'])) {
   const options = { skip: missingReleases([otp]) }
   it(`the released client shows a 503 after one request, and recovers, on OTP ${otp}`, options, async (t) => {
-    const [a, b] = await startNodes(t, otp, 'released')
+    const [a, b] = await startNodes(t, otp, '0.3.0')
     const config = configOf({ static: { nodes: [A, B] } })
     const lambda = await serveLambda(t, { ...config, auth: undefined })
     // A running client has retries of its own, so count the requests of a single call.

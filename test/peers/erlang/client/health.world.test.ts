@@ -173,7 +173,7 @@ describe('old and new side by side', labSuite(OTP), () => {
 
   it('a released client is unknown, and a new one beside it is connected', { skip }, async (t) => {
     const lab = await openLab(t, OTP, { listed: [1, 2] })
-    await lab.cluster([1], { client: 'released' })
+    await lab.cluster([1], { client: '0.3.0' })
     await lab.start(await lab.boot(2))
     const read = async () => (await readInLab(lab)).members.map(({ status }) => status).join()
     await until('the report of the new client', async () => (await read()) === 'unknown,connected')
@@ -188,7 +188,7 @@ describe('old and new side by side', labSuite(OTP), () => {
       {ok, Http} = rollcall_http:open(Options),
       Names = [iolist_to_binary([lists:duplicate(200, $a), integer_to_list(N), "@h"]) || N <- lists:seq(1, 20)],
       Disconnects = rollcall_disconnects:add(b@h, disconnect, []),
-      Report = rollcall_health:report(Names, rollcall_absence:new([]), Disconnects),
+      Report = rollcall_health:report(Names, [], rollcall_absence:new([]), Disconnects),
       Meta = fun(Size) -> #{meta => maps:from_keys([a, b, c, d], binary:copy(<<"x">>, Size))} end,
       [element(1, rollcall_http:call(Http, {register, "1", Meta(Size), Report})) || Size <- [1, 750, 1005]]`)
     assert.equal(results, '[ok,ok,ok]')

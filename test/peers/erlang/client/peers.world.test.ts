@@ -100,15 +100,6 @@ for (const otp of releases) {
       assert.equal(await statusOf(first, 'joined'), 'true')
     })
 
-    it('redials without a plan only if the policy allows it', async (t) => {
-      const first = await start(t, FIRST)
-      const redials = (policy: string) =>
-        first.evaluate(`{ok, Plan} = rollcall_text:plan(<<"peers b@h c~@h\n${policy}\nrecheck 1\nstate {}\n">>),
-          rollcall_peers:to_redial(rollcall_peers:update(Plan, [], rollcall_peers:new()), #{})`)
-      assert.equal(await redials('policy - yes'), '[<<"b@h">>]')
-      assert.equal(await redials('policy - no'), '[]')
-    })
-
     // What each module answers is all that OTP asks for.
     const modules = {
       by_port: `port_please(_, _) -> {port, 1, 6}.
@@ -164,14 +155,6 @@ for (const otp of releases) {
       await leaveFirst(again)
       plans.set(FIRST, `connect ${SECOND} new\n`)
       await when('a dial of the node that is listed anew', FIRST, isDialled)
-    })
-
-    it('dials a node again 5 minutes after it left', async (t) => {
-      const first = await start(t, FIRST)
-      const said = (minutes: number) => `{leaves, erlang:monotonic_time(millisecond) - ${minutes * 60_000}, self()}`
-      const intents = `#{a => ${said(4)}, b => ${said(5)}, c => stays}`
-      const left = await first.evaluate(`[Node || Node <- [a, b, c], rollcall_intents:has_left(Node, ${intents})]`)
-      assert.equal(left, '[a]')
     })
 
     it('ends its connections to hidden members when it leaves, and to no other hidden node', async (t) => {

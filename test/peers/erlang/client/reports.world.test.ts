@@ -130,18 +130,6 @@ describe('the reports of the client', { skip: missingPrograms('erl'), concurrenc
     assert.match(stdout, /a@\S+ +1 net_tick_timeout, last from c@.*\n +a@\S+ +1 connection_closed, last from b@/)
   })
 
-  it('have at most 10 reasons for disconnects, each a short atom', async (t) => {
-    const { boot } = await openCluster(t, [])
-    const { evaluate } = await boot('a')
-    const reasons = await evaluate(`Terms = [killed, {error, closed}, 'a b', '${'x'.repeat(41)}'],
-      [rollcall_disconnects:reason(Info) || Info <- [[] | [[{nodedown_reason, Term}] || Term <- Terms]]]`)
-    assert.equal(reasons, '[unknown,killed,other,other,other]')
-    const counts = await evaluate(`Add = fun(Reason, Before) -> rollcall_disconnects:add(b@h, Reason, Before) end,
-      All = lists:foldl(Add, [], [a, b, c, d, e, f, g, h, i, j, k, l, a]),
-      {length(All), [{Reason, Count} || #{reason := Reason, count := Count} <- All, Count > 1]}`)
-    assert.equal(counts, '{10,[{a,2},{other,3}]}')
-  })
-
   it('name a failing source, and do not improve when the function is down', async (t) => {
     const { start, source, stopFunction } = await openCluster(t, ['a', 'b'])
     const first = await start('a')
@@ -154,33 +142,5 @@ describe('the reports of the client', { skip: missingPrograms('erl'), concurrenc
     await stopFunction()
     await untilStatus(first, 'troubles', /plan =>/)
     assert.equal(await statusOf(first, 'formed'), 'false')
-  })
-
-  it('follow from what is known about an absent node', async (t) => {
-    const { start } = await openCluster(t, ['a'])
-    const { evaluate } = await start('a')
-    const none = 'rollcall_absence:new([])'
-    const dial = (reach: string, before = none, ms = 0) =>
-      `rollcall_absence:dial_failed(b@h, {${reach}, none}, ${ms}, ${before})`
-    const after = (reach: string, before = none) => `element(2, ${dial(reach, before)})`
-    const delisted = (before: string, members = 'atom_to_binary(node())') =>
-      `rollcall_absence:checked([<<"b@h">>], "1", {complete, [${members}]}, ${before})`
-    const shutDown = `rollcall_absence:announced(b@h, node_stopping, ${none})`
-    // Whether it is gone, whether it is retired, and the log level of a silent dial a minute later.
-    const table = {
-      stopped: [after('stopped'), '{true,false,warning}'],
-      silent: [after('unknown'), '{false,false,warning}'],
-      'stopped, then silent': [after('unknown', after('stopped')), '{false,false,warning}'],
-      'silent and delisted': [delisted(after('unknown')), '{true,false,info}'],
-      'silent, with an empty list': [delisted(after('unknown'), ''), '{false,false,info}'],
-      'running, then silent and delisted': [delisted(after('unknown', after('running'))), '{false,false,info}'],
-      'shut down with its host, and delisted': [delisted(after('unknown', shutDown)), '{true,true,info}'],
-    }
-    for (const [title, [known, expected]] of Object.entries(table)) {
-      const verdicts = await evaluate(`Known = ${known},
-        {Level, _} = ${dial('unknown', 'Known', 60_000)},
-        {rollcall_absence:is_gone(<<"b@h">>, Known), rollcall_absence:is_retired(<<"b@h">>, Known), Level}`)
-      assert.equal(verdicts, expected, title)
-    }
   })
 })

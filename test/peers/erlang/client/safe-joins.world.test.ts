@@ -7,7 +7,12 @@ import { until } from '../../../support/until.ts'
 import { COOKIE, filterPackets, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
 import { lossesOf, meshOf } from './erlang-client.ts'
 
-const RELEASED = '9a30122'
+const MIXES = [
+  { client: '0.3.0' },
+  { client: '0.3.0', commit: '9a30122' },
+  { client: '0.4.0' },
+  { client: '0.4.0', commit: '220421c' },
+] as const
 const NEW_CONNECTION = 'tcp flags & (syn | ack) == syn'
 const PROBE = '{rollcall_handshake, probe, 1}'
 // `global` calls this each time that it wants to merge two groups.
@@ -115,10 +120,11 @@ for (const otp of joinReleases) {
       assert.equal(await added.evaluate('nodes()'), `['${member.node}']`)
     })
 
-    for (const version of ["today's", 'the released']) {
-      it(`the client of ${RELEASED} through ${version} function`, { skip: missingCommit(RELEASED) }, async (t) => {
-        const lab = await openLab(t, otp, version === "today's" ? {} : { cli: await unpackReleased(t, RELEASED) })
-        const peers = await lab.cluster([1, 2], { client: 'released' })
+    for (const { client, commit } of MIXES) {
+      const skip = commit !== undefined && missingCommit(commit)
+      it(`the client of ${client} through ${commit ? 'its own' : "today's"} function`, { skip }, async (t) => {
+        const lab = await openLab(t, otp, commit ? { cli: await unpackReleased(t, commit) } : {})
+        const peers = await lab.cluster([1, 2], { client })
         for (const number of [3, 4]) {
           const added = await lab.boot(number)
           await lab.start(added, PATIENT)
@@ -126,7 +132,7 @@ for (const otp of joinReleases) {
           assert.equal(await statusOf(added, 'joined'), 'true')
           peers.push(added)
         }
-        const last = await lab.boot(5, { client: 'released' })
+        const last = await lab.boot(5, { client })
         await lab.start(last)
         await meshOf([...peers, last])
         assert.equal(await lossesOf(peers), 0)

@@ -1,0 +1,98 @@
+%% @private When the client does what: one deadline for each task, and the backoffs that set them.
+%%
+%% It reads no clock and starts no timer. Times are monotonic, and all values are in ms.
+-module(rollcall_schedule).
+
+-export([new/1, at/3, next/1, take_due/2]).
+-export([planned/2, has_just_planned/2, changed/2, begin_redials/2, redialled/2]).
+-export([retry_delay/1, restart_check_delay/0, jitter/1]).
+-export_type([schedule/0, task/0]).
+
+%% The delay after a failed call, and the maximum pause between consecutive plans.
+-define(RETRY, 5000).
+%% The delay after a failed call while the application waits for the join.
+-define(START_RETRY, 1000).
+%% The first pause between consecutive plans.
+-define(PAUSE, 10).
+%% The pause between plans while the node is joining.
+-define(JOINING_PAUSE, 2000).
+%% The first delay between redials without a plan. It doubles, up to a little less than the default `join_timeout', so
+%% that a node that restarts meanwhile has its peers at the start.
+-define(REDIAL, 500).
+-define(MAX_REDIAL, 3000).
+
+-type task() :: plan | members_changed | redial | restart_check | health | leave_again.
+-record(schedule, {
+    deadlines = #{} :: #{task() => integer()},
+    planned_at :: integer(),
+    pause = ?PAUSE :: pos_integer(),
+    redial_delay = ?REDIAL :: pos_integer()
+}).
+-opaque schedule() :: #schedule{}.
+
+-spec new(Now :: integer()) -> schedule().
+new(Now) ->
+    #schedule{planned_at = Now - ?RETRY}.
+
+%% Schedules a task, unless it is already due earlier.
+-spec at(task(), integer(), schedule()) -> schedule().
+at(Task, At, #schedule{deadlines = Deadlines} = Schedule) ->
+    Earliest = min(At, maps:get(Task, Deadlines, At)),
+    Schedule#schedule{deadlines = Deadlines#{Task => Earliest}}.
+
+%% The earliest deadline.
+-spec next(schedule()) -> integer() | never.
+next(#schedule{deadlines = Deadlines}) when map_size(Deadlines) =:= 0 -> never;
+next(#schedule{deadlines = Deadlines}) -> lists:min(maps:values(Deadlines)).
+
+-spec take_due(Now :: integer(), schedule()) -> {[task()], schedule()}.
+take_due(Now, #schedule{deadlines = Deadlines} = Schedule) ->
+    Due = [Task || {Task, At} <- maps:to_list(Deadlines), At =< Now],
+    {Due, Schedule#schedule{deadlines = maps:without(Due, Deadlines)}}.
+
+%% Records that a plan was requested.
+-spec planned(Now :: integer(), schedule()) -> schedule().
+planned(Now, Schedule) ->
+    Schedule#schedule{planned_at = Now}.
+
+%% Whether a node that is busy joining should put off its next plan.
+-spec has_just_planned(Now :: integer(), schedule()) -> boolean().
+has_just_planned(Now, #schedule{planned_at = PlannedAt}) ->
+    Now - PlannedAt < ?JOINING_PAUSE.
+
+%% Plans after a change. The pause doubles while changes keep coming. Otherwise a large cluster that is forming, or two
+%% instances of the function that see different members, would need a plan every few ms.
+-spec changed(Now :: integer(), schedule()) -> schedule().
+changed(Now, #schedule{planned_at = PlannedAt, pause = Pause, deadlines = Deadlines} = Schedule) ->
+    case PlannedAt + Pause of
+        Due when Due =< Now -> at(plan, Now, Schedule#schedule{pause = ?PAUSE});
+        Due when map_get(plan, Deadlines) =< Due -> Schedule;
+        Due -> at(plan, Due, Schedule#schedule{pause = min(2 * Pause, ?RETRY)})
+    end.
+
+%% Schedules the first redial, unless the redials have begun.
+-spec begin_redials(Now :: integer(), schedule()) -> schedule().
+begin_redials(_, #schedule{deadlines = #{redial := _}} = Schedule) -> Schedule;
+begin_redials(Now, Schedule) -> redial_in(?REDIAL, Now, Schedule).
+
+-spec redialled(Now :: integer(), schedule()) -> schedule().
+redialled(Now, #schedule{redial_delay = Delay} = Schedule) ->
+    redial_in(min(2 * Delay, ?MAX_REDIAL), Now, Schedule).
+
+redial_in(Delay, Now, Schedule) ->
+    at(redial, Now + jitter(Delay), Schedule#schedule{redial_delay = Delay}).
+
+%% The delay after a failed call.
+-spec retry_delay(IsStarting :: boolean()) -> pos_integer().
+retry_delay(true) -> jitter(?START_RETRY);
+retry_delay(false) -> jitter(?RETRY).
+
+%% The pause between the checks whether a member that has left has restarted. It too should have its peers at the start.
+-spec restart_check_delay() -> pos_integer().
+restart_check_delay() ->
+    jitter(?MAX_REDIAL).
+
+%% Adds up to 10%, so that the nodes of a cluster do not all call at once.
+-spec jitter(non_neg_integer()) -> pos_integer().
+jitter(Ms) ->
+    Ms + rand:uniform(Ms div 10 + 1).

@@ -1,0 +1,233 @@
+%% @private This node's view of its cluster: the last plan, and what has happened to each peer since.
+%%
+%% It combines rollcall_peers, rollcall_intents, rollcall_absence and rollcall_disconnects. The connections and the time
+%% are passed in as a `world()', so its tests need no nodes.
+-module(rollcall_view).
+
+-export([new/1, plan_request/2, planned/4, plan_failed/3, unchecked/3, checked/4]).
+-export([connected/2, disconnected/3, announced/3, stopping/2, restarted/2]).
+-export([to_dial/3, to_redial/2, dial_succeeded/2, dial_failed/4]).
+-export([count_peers/2, confirm_formed/1, left/1, check_join/2]).
+-export([listed/1, members/1, outcomes/1, is_formed/1, is_peer/2, is_missing/3, has_gone/3]).
+-export([missing/2, absent_leavers/2, health_report/2, status/1]).
+-export_type([view/0, world/0]).
+
+%% Atoms are never freed, and a node has room for a million.
+-define(MAX_NAMES, 100000).
+
+%% `connected' includes the hidden nodes, and `now' is a monotonic time in ms.
+-type world() :: #{self := node(), connected := [node()], visible := [node()], now := integer()}.
+-type leaver() :: {node(), rollcall_intents:notice()}.
+-record(view, {
+    peers :: rollcall_peers:peers(),
+    intents = #{} :: rollcall_intents:intents(),
+    absences :: rollcall_absence:absences(),
+    disconnects = [] :: rollcall_disconnects:disconnects(),
+    %% The function's state of this node, as JSON.
+    state = none :: binary() | none,
+    sources = #{} :: #{Id :: binary() => Outcome :: binary()},
+    is_formed = false :: boolean(),
+    %% The dials that have ended since the last plan.
+    ended = #{} :: #{node() => atom()},
+    %% How many atoms the plans have created.
+    names = 0 :: non_neg_integer()
+}).
+-opaque view() :: #view{}.
+
+-spec new(world()) -> view().
+new(#{connected := Connected}) ->
+    #view{peers = rollcall_peers:new(), absences = rollcall_absence:new(Connected)}.
+
+%% Plans
+
+-spec plan_request(world(), view()) -> {Request :: map(), view()}.
+plan_request(#{self := Self, connected := Connected, now := Now}, View) ->
+    Names = [atom_to_binary(Node) || Node <- Connected, not rollcall_handshake:is_alias(Node)],
+    Request = #{
+        self => Self,
+        connected => lists:filter(fun rollcall_text:is_name/1, Names),
+        ended => View#view.ended,
+        farewells => rollcall_intents:leave_notices(Now, View#view.intents),
+        state => View#view.state
+    },
+    {Request, View#view{ended = #{}}}.
+
+-spec planned(Request :: map(), Plan :: map(), world(), view()) -> view().
+planned(#{connected := Judged}, Plan, #{connected := Connected}, View) ->
+    #{state := State, sources := Sources, formed := IsFormed} = Plan,
+    Peers = rollcall_peers:update(Plan, Judged, Connected, View#view.peers),
+    Absences = rollcall_absence:retain(rollcall_peers:listed(Peers), Connected, View#view.absences),
+    View#view{state = State, sources = Sources, is_formed = IsFormed, peers = Peers, absences = Absences}.
+
+-spec plan_failed(Request :: map(), Code :: atom() | binary(), view()) -> view().
+plan_failed(#{ended := Sent}, Code, #view{ended = Ended} = View) ->
+    Next = View#view{ended = maps:merge(Sent, Ended)},
+    %% The function would refuse such a state again and again. Without a state it disconnects no node.
+    case lists:member(Code, [<<"bad_state">>, <<"body_too_large">>]) of
+        true -> Next#view{state = none};
+        false -> Next
+    end.
+
+%% The absent peers to look up in this revision of the members. A plan does not say whether the sources still list them.
+-spec unchecked(string() | none, world(), view()) -> [binary()].
+unchecked(Revision, #{connected := Connected}, #view{absences = Absences}) ->
+    rollcall_absence:unchecked(Revision, Connected, Absences).
+
+-spec checked([binary()], rollcall_absence:members(), world(), view()) -> view().
+checked(Names, Members, World, #view{absences = Before} = View) ->
+    Absences = rollcall_absence:checked(Names, Members, World, Before),
+    case rollcall_absence:retired(Before) -- rollcall_absence:retired(Absences) of
+        [] -> View#view{absences = Absences};
+        _MissingAgain -> count_peers(World, View#view{absences = Absences})
+    end.
+
+%% What peers do
+
+-spec connected(node(), view()) -> view().
+connected(Node, #view{absences = Absences} = View) ->
+    View#view{absences = rollcall_absence:connected(Node, Absences)}.
+
+-spec disconnected(node(), Reason :: atom(), view()) -> view().
+disconnected(Node, Reason, #view{disconnects = Disconnects} = View) ->
+    View#view{disconnects = rollcall_disconnects:add(Node, Reason, Disconnects)}.
+
+-spec announced({node(), stays | leaves, Sender :: pid()}, world(), view()) -> view().
+announced({Node, Intent, _} = Announcement, #{now := Now}, #view{intents = Intents, absences = Absences} = View) ->
+    View#view{
+        intents = rollcall_intents:record(Announcement, Now, Intents),
+        absences = rollcall_absence:announced(Node, Intent, Absences)
+    }.
+
+-spec stopping(node(), view()) -> view().
+stopping(Node, #view{absences = Absences} = View) ->
+    View#view{absences = rollcall_absence:announced(Node, node_stopping, Absences)}.
+
+%% Ends a leave notice, unless another has replaced it. A plan may not come, so the node becomes a peer to redial too.
+-spec restarted(leaver(), view()) -> view().
+restarted({Node, Notice}, #view{intents = Intents, peers = Peers} = View) when map_get(Node, Intents) =:= Notice ->
+    View#view{intents = Intents#{Node := stays}, peers = rollcall_peers:add([Node], Peers)};
+restarted(_, View) ->
+    View.
+
+%% Dials
+
+%% Turns a dial of a plan into its node.
+-spec to_dial({Name :: binary(), Reason :: binary()}, world(), view()) ->
+    {{ok, node()} | skip | {too_many_names, pos_integer()}, view()}.
+to_dial({Name, Reason}, World, #view{names = Names} = View) ->
+    try binary_to_existing_atom(Name) of
+        Node -> to_dial(Node, Reason, World, View)
+    catch
+        error:badarg when Names >= ?MAX_NAMES -> {{too_many_names, Names}, View};
+        error:badarg -> to_dial(binary_to_atom(Name), Reason, World, View#view{names = Names + 1})
+    end.
+
+to_dial(Self, _, #{self := Self}, View) ->
+    {skip, View};
+to_dial(Node, Reason, #{now := Now}, #view{intents = Intents, ended = Ended} = View) ->
+    %% A node that a source lists again has the reason `new'.
+    case rollcall_intents:has_left(Node, Now, Intents) andalso Reason =/= <<"new">> of
+        %% Only an older function plans this dial, which is reported as failed.
+        true -> {skip, View#view{ended = Ended#{Node => leaving}}};
+        false -> {{ok, Node}, View#view{intents = Intents#{Node => stays}}}
+    end.
+
+%% The dials to make without a plan.
+-spec to_redial(world(), view()) -> [{Name :: binary(), Reason :: binary()}].
+to_redial(#{connected := Connected}, #view{peers = Peers, intents = Intents}) ->
+    [{Name, <<"lost">>} || Name <- rollcall_peers:to_redial(Connected, Peers, Intents)].
+
+-spec dial_succeeded(node(), view()) -> view().
+dial_succeeded(Node, #view{ended = Ended} = View) ->
+    View#view{ended = Ended#{Node => ok}}.
+
+%% Returns the log level of the failure too.
+-spec dial_failed(node(), rollcall_mesh:failure(), world(), view()) -> {info | warning, view()}.
+dial_failed(Node, {failed, Reach, Cause, {error, Code, _}}, World, #view{ended = Ended} = View) ->
+    {Level, Absences} = rollcall_absence:dial_failed(Node, {Reach, Cause}, World, View#view.absences),
+    {Level, View#view{ended = Ended#{Node => Code}, absences = Absences}}.
+
+%% Verdicts
+
+%% Decides `formed' from the connections, in place of a plan.
+-spec count_peers(world(), view()) -> view().
+count_peers(#{connected := Connected}, #view{peers = Peers, intents = Intents} = View) ->
+    confirm_formed(View#view{is_formed = rollcall_peers:is_formed(Connected, Peers, Intents)}).
+
+%% The last node of a scale-down is formed before a plan says so.
+-spec confirm_formed(view()) -> view().
+confirm_formed(#view{is_formed = IsFormed, peers = Peers, intents = Intents, absences = Absences} = View) ->
+    View#view{is_formed = IsFormed orelse rollcall_peers:is_last(Peers, Intents, Absences)}.
+
+%% A node that has left is not formed, even if the plan still counts its peers.
+-spec left(view()) -> view().
+left(View) ->
+    View#view{is_formed = false}.
+
+-spec check_join([node()], view()) -> joined | {unjoined, iodata()}.
+check_join(Nodes, #view{peers = Peers, absences = Absences}) ->
+    rollcall_peers:check_join(Nodes, Peers, Absences).
+
+%% Queries
+
+-spec listed(view()) -> [binary()].
+listed(#view{peers = Peers}) ->
+    rollcall_peers:listed(Peers).
+
+%% The nodes that were dialled or have announced an intent.
+-spec members(view()) -> [node()].
+members(#view{intents = Intents}) ->
+    maps:keys(Intents).
+
+%% The distinct outcomes of the sources in the last plan.
+-spec outcomes(view()) -> [binary()].
+outcomes(#view{sources = Sources}) ->
+    lists:usort(maps:values(Sources)).
+
+-spec is_formed(view()) -> boolean().
+is_formed(#view{is_formed = IsFormed}) ->
+    IsFormed.
+
+%% A guest, such as a remote shell, is in no plan and announces no intent.
+-spec is_peer(node(), view()) -> boolean().
+is_peer(Node, #view{intents = Intents} = View) ->
+    is_map_key(Node, Intents) orelse lists:member(atom_to_binary(Node), listed(View)).
+
+-spec is_missing(node(), world(), view()) -> boolean().
+is_missing(Node, #{connected := Connected}, #view{absences = Absences} = View) ->
+    Name = atom_to_binary(Node),
+    not lists:member(Node, Connected) andalso
+        lists:member(Name, listed(View)) andalso
+        not rollcall_absence:is_retired(Name, Absences).
+
+%% Whether a peer is known to have left or stopped.
+-spec has_gone(node(), world(), view()) -> boolean().
+has_gone(Node, #{now := Now}, #view{intents = Intents, absences = Absences}) ->
+    rollcall_intents:has_left(Node, Now, Intents) orelse rollcall_absence:is_stopped(atom_to_binary(Node), Absences).
+
+-spec missing(world(), view()) -> [node()].
+missing(#{connected := Connected}, #view{peers = Peers, intents = Intents, absences = Absences}) ->
+    rollcall_peers:missing(Connected, Peers, Intents, Absences).
+
+%% The members that have left, and would be wanted if they restarted.
+-spec absent_leavers(world(), view()) -> [leaver()].
+absent_leavers(#{connected := Connected}, #view{intents = Intents, state = State}) ->
+    [
+        Leaver
+     || {Node, _} = Leaver <- rollcall_intents:leavers(Intents),
+        not lists:member(Node, Connected),
+        rollcall_peers:is_known(Node, State)
+    ].
+
+%% Without a plan the node does not know its peers, so it reports nothing.
+-spec health_report(world(), view()) -> rollcall_health:report() | none.
+health_report(_, #view{state = none}) ->
+    none;
+health_report(#{connected := Connected}, #view{peers = Peers, intents = Intents, absences = Absences} = View) ->
+    Expected = rollcall_peers:expected(Connected, Peers, Intents, Absences),
+    rollcall_health:report(Expected, Connected, Absences, View#view.disconnects).
+
+%% This module's part of `rollcall:status/0'.
+-spec status(view()) -> #{formed := boolean(), sources := map(), disconnects := rollcall_disconnects:disconnects()}.
+status(#view{is_formed = IsFormed, sources = Sources, disconnects = Disconnects}) ->
+    #{formed => IsFormed, sources => Sources, disconnects => Disconnects}.

@@ -1,0 +1,69 @@
+// Runs the EUnit tests in this directory, and Erlang's static checks on the client's modules.
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { globSync, readdirSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { type CompiledClient, compile, compileClient, SOURCES } from '../../peers/erlang/client/erlang-client.ts'
+import { environmentOf, missingReleases, releases } from '../../support/otp.ts'
+
+const TESTS = globSync(join(import.meta.dirname, '*_tests.erl'))
+// The modules of 0.4.0 were written without Dialyzer and erlfmt.
+const EXEMPT = readdirSync(SOURCES['0.4.0'])
+const CHECKED = globSync(join(SOURCES.current, '*.erl')).filter((file) => !EXEMPT.includes(basename(file)))
+// The release from .ci/otp has Dialyzer, for which Debian needs further packages.
+const DIALYZER_OTP = '29'
+
+/** Asserts that an expression returns `ok` or an empty list. */
+function assertPasses(otp: string, { flags }: CompiledClient, expression: string): void {
+  const program = `case begin ${expression} end of
+    Passed when Passed =:= ok; Passed =:= [] -> halt(0);
+    Failed -> io:format("~tp~n", [Failed]), halt(1)
+  end`
+  const env = { ...environmentOf(otp), ERL_CRASH_DUMP_SECONDS: '0' }
+  const options = { env, cwd: import.meta.dirname, encoding: 'utf8' } as const
+  const { status, stdout, stderr } = spawnSync('erl', ['-noshell', ...flags, '-eval', program], options)
+  assert.equal(status, 0, stdout + stderr)
+}
+
+for (const otp of releases) {
+  describe(`the Erlang client on OTP ${otp}`, { skip: missingReleases([otp]) }, () => {
+    let client: CompiledClient
+    before(async () => {
+      client = await compileClient(otp)
+    })
+    after(() => client?.remove())
+
+    it('calls no undefined or deprecated function', () => {
+      assertPasses(otp, client, `[Found || {_, [_ | _]} = Found <- xref:d("${client.directory}")]`)
+    })
+
+    if (otp === DIALYZER_OTP) {
+      it('passes Dialyzer', () => {
+        // xref finds the unknown functions, so the PLT needs only the applications that these modules call most.
+        const warnings = `Plt = "${join(client.directory, 'otp.plt')}",
+          dialyzer:run([{analysis_type, plt_build}, {apps, [erts, kernel, stdlib]}, {output_plt, Plt}]),
+          All = dialyzer:run([{init_plt, Plt}, {files, ["${client.directory}"]}, {warnings, [no_unknown]}]),
+          IsChecked = fun({_, {File, _}, _}) -> not lists:member(filename:basename(File), ${JSON.stringify(EXEMPT)}) end,
+          [dialyzer:format_warning(Warning) || Warning <- All, IsChecked(Warning)]`
+        assertPasses(otp, client, warnings)
+      })
+    }
+
+    for (const file of TESTS) {
+      it(`passes ${basename(file)}`, async () => {
+        await compile(otp, client.directory, file)
+        assertPasses(otp, client, `eunit:test(${basename(file, '.erl')})`)
+      })
+    }
+  })
+}
+
+// Neither Debian nor conda-forge has erlfmt, so .ci/run cannot install it, and PEERS=required does not demand it.
+const missingErlfmt = spawnSync('erlfmt', ['--help']).error !== undefined && 'needs erlfmt: see CONTRIBUTING.md'
+
+it('the Erlang client is formatted with erlfmt', { skip: missingErlfmt }, () => {
+  const args = ['--check', '--print-width', '120', ...CHECKED, ...TESTS]
+  const { status, stdout, stderr } = spawnSync('erlfmt', args, { encoding: 'utf8' })
+  assert.equal(status, 0, stdout + stderr)
+})

@@ -1,0 +1,36 @@
+-module(rollcall_schedule_tests).
+-include_lib("eunit/include/eunit.hrl").
+-import(rollcall_schedule, [new/1, at/3, next/1, take_due/2, planned/2, changed/2, begin_redials/2, redialled/2]).
+
+a_task_keeps_its_earliest_deadline_and_runs_once_test() ->
+    Schedule = at(health, 30, at(plan, 20, at(plan, 10, at(plan, 40, new(0))))),
+    ?assertEqual(10, next(Schedule)),
+    ?assertMatch({[], _}, take_due(9, Schedule)),
+    {[plan], Later} = take_due(10, Schedule),
+    {[health], Empty} = take_due(50, Later),
+    ?assertEqual(never, next(Empty)).
+
+the_first_change_is_planned_at_once_test() ->
+    ?assertEqual(0, next(changed(0, new(0)))).
+
+the_pause_between_plans_doubles_up_to_5_s_while_changes_keep_coming_test() ->
+    Pauses = delays(12, fun(Now, Schedule) -> changed(Now, planned(Now, Schedule)) end, 0, new(0)),
+    ?assertEqual([10, 20, 40, 80, 160, 320, 640, 1280, 2560, 5000, 5000, 5000], Pauses).
+
+redials_back_off_but_stay_within_the_default_join_timeout_test() ->
+    [First | Later] = delays(20, fun(Now, Schedule) -> redialled(Now, Schedule) end, 0, new(0)),
+    ?assert(First < lists:min(Later)),
+    ?assert(lists:max(Later) < 3500).
+
+further_events_do_not_reset_the_backoff_of_redials_test() ->
+    Schedule = redialled(0, new(0)),
+    ?assertEqual(next(Schedule), next(begin_redials(1, Schedule))).
+
+%% Repeats a step at each deadline, and returns the times between them.
+delays(0, _, _, _) ->
+    [];
+delays(Count, Step, Now, Before) ->
+    Schedule = Step(Now, Before),
+    At = next(Schedule),
+    {_, After} = take_due(At, Schedule),
+    [At - Now | delays(Count - 1, Step, At, After)].

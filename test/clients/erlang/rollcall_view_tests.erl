@@ -1,0 +1,55 @@
+-module(rollcall_view_tests).
+-include_lib("eunit/include/eunit.hrl").
+
+it_redials_valid_names_that_are_not_connected_if_the_policy_allows_it_test() ->
+    ?assertEqual([<<"b@h">>], redials([d@h], plan("peers b@h c~@h d@h\npolicy - yes", [], new()))),
+    ?assertEqual([], redials([], plan("peers b@h\npolicy - no", [], new()))).
+
+it_dials_a_node_that_has_left_after_5_minutes_or_when_it_is_listed_again_test() ->
+    View = says(b@h, leaves, new()),
+    Dial = fun(Reason, Now) -> rollcall_view:to_dial({<<"b@h">>, Reason}, (world([]))#{now := Now}, View) end,
+    ?assertMatch({skip, _}, Dial(<<"lost">>, 299999)),
+    ?assertMatch({{ok, b@h}, _}, Dial(<<"lost">>, 300000)),
+    ?assertMatch({{ok, b@h}, _}, Dial(<<"new">>, 0)).
+
+formed_follows_the_connections_and_min_peers_without_a_plan_test() ->
+    View = plan("formed yes\npeers b@h c@h\npolicy 2 yes", [b@h, c@h], new()),
+    IsFormed = fun(Nodes) -> rollcall_view:is_formed(rollcall_view:count_peers(world(Nodes), View)) end,
+    ?assert(IsFormed([b@h, c@h])),
+    ?assertNot(IsFormed([b@h, guest@h])).
+
+a_failed_request_is_repeated_with_its_dials_but_without_a_refused_state_test() ->
+    Dialled = rollcall_view:dial_succeeded(b@h, plan("", [], new())),
+    {Request, View} = rollcall_view:plan_request(world([]), Dialled),
+    Repeat = fun(Code) -> rollcall_view:plan_request(world([]), rollcall_view:plan_failed(Request, Code, View)) end,
+    ?assertMatch({Request, _}, Repeat(<<"unreachable">>)),
+    ?assertMatch({#{state := none, ended := #{b@h := ok}}, _}, Repeat(<<"bad_state">>)).
+
+the_reason_of_a_disconnect_is_a_short_atom_test() ->
+    Terms = [killed, {error, closed}, 'a b', list_to_atom(lists:duplicate(41, $x))],
+    Reasons = [rollcall_disconnects:reason([{nodedown_reason, Term}]) || Term <- Terms],
+    ?assertEqual([killed, other, other, other], Reasons),
+    ?assertEqual(unknown, rollcall_disconnects:reason([])).
+
+it_keeps_at_most_10_reasons_for_disconnects_test() ->
+    Add = fun(Reason, View) -> rollcall_view:disconnected(b@h, Reason, View) end,
+    #{disconnects := All} = rollcall_view:status(lists:foldl(Add, new(), [a, b, c, d, e, f, g, h, i, j, k, l, a])),
+    ?assertEqual(10, length(All)),
+    ?assertEqual([{a, 2}, {other, 3}], [{Reason, Count} || #{reason := Reason, count := Count} <- All, Count > 1]).
+
+new() ->
+    rollcall_view:new(world([])).
+
+plan(Lines, Connected, Before) ->
+    {Request, View} = rollcall_view:plan_request(world(Connected), Before),
+    {ok, Plan} = rollcall_text:plan(iolist_to_binary([Lines, "\nrecheck 1\nstate {}\n"])),
+    rollcall_view:planned(Request, Plan, world(Connected), View).
+
+says(Node, Intent, View) ->
+    rollcall_view:announced({Node, Intent, self()}, world([Node]), View).
+
+redials(Connected, View) ->
+    [Name || {Name, _} <- rollcall_view:to_redial(world(Connected), View)].
+
+world(Nodes) ->
+    #{self => a@h, connected => Nodes, visible => Nodes, now => 0}.
