@@ -18,7 +18,7 @@ defmodule Rollcall.MixProject do
     [
       mod: {:rollcall_app, []},
       extra_applications: [:crypto, :inets, :ssl],
-      registered: [:rollcall_agent, :rollcall_join]
+      registered: [:rollcall_agent, :rollcall_events, :rollcall_join, :rollcall_lease, :rollcall_root]
     ]
   end
 

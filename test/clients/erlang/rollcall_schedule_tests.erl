@@ -26,6 +26,10 @@ further_events_do_not_reset_the_backoff_of_redials_test() ->
     Schedule = redialled(0, new(0)),
     ?assertEqual(next(Schedule), next(begin_redials(1, Schedule))).
 
+restarts_back_off_until_the_process_has_run_for_a_while_test() ->
+    ?assertEqual([10, 20, 3000], [rollcall_schedule:restart_delay(Previous, 5) || Previous <- [0, 10, 3000]]),
+    ?assertEqual(10, rollcall_schedule:restart_delay(3000, 10000)).
+
 %% Repeats a step at each deadline, and returns the times between them.
 delays(0, _, _, _) ->
     [];

@@ -26,7 +26,7 @@
     cacertfile => text(),
     %% A proxy for the calls to the function, as in `httpc:set_options/1'.
     proxy => {{string(), inet:port_number()}, [string()]},
-    %% Called for each event. It has the signature of `telemetry:execute/3'.
+    %% Called for each event, in a process of its own. It has the signature of `telemetry:execute/3'.
     on_event => fun(([atom()], map(), map()) -> term())
 }.
 -type status() :: #{
@@ -54,15 +54,15 @@ child_spec(Options) ->
 %% development.
 -spec start_link(options() | [{atom(), term()}]) -> {ok, pid()} | ignore | {error, term()}.
 start_link(Options) ->
-    rollcall_client:start_link(Options).
+    rollcall_root:start_link(Options).
 
 %% @doc Returns whether this node is in its cluster, and the current errors. It also works without a running client.
 -spec status() -> status().
 status() ->
     rollcall_client:status().
 
-%% @doc Removes this node from the cluster, for example before it stops. It stays out until the client starts
+%% @doc Removes this node from the cluster, for example before it stops. It stays out until `start_link/1' is called
 %% again.
 -spec leave() -> ok.
 leave() ->
-    rollcall_client:leave().
+    rollcall_root:leave().

@@ -15,7 +15,7 @@ start(_, _) ->
 %% The user's applications have stopped by now, and `ssl' is still running.
 stop(_) ->
     case init:get_status() of
-        {stopping, _} -> rollcall_client:shut_down();
+        {stopping, _} -> rollcall_root:shut_down();
         _ -> ok
     end.
 

@@ -5,7 +5,7 @@
 -module(rollcall_http).
 
 -export([open/1, call/2, retry_after/2, revision/1]).
--export_type([http/0, result/0]).
+-export_type([http/0, result/0, error/0]).
 
 -opaque http() :: #{
     server := rollcall_http_socket:server(),
@@ -20,12 +20,15 @@
     | {wait, Revision :: string(), IsLong :: boolean()}
     | {register, Id :: string(), true | map(), rollcall_health:report() | none}
     | {deregister, Id :: string()}.
--type result() :: {ok, Headers :: list(), binary()} | {unchanged, Headers :: list()} | {error, binary(), iodata()}.
+-type result() :: {ok, Headers :: list(), binary()} | {unchanged, Headers :: list()} | error().
+-type error() :: {error, Code :: atom() | binary(), unicode:chardata()}.
 
 %% The function responds from its cache within a second.
 -define(TIMEOUT, 5000).
 %% Most proxies close a request without a response after a minute. The function waits for 30 s at most.
 -define(WAIT, 25000).
+%% Longer than a long poll that is retried once. Each step has a shorter limit of its own.
+-define(CALL_TIMEOUT, 70000).
 %% A body above this size is compressed. The state of a thousand nodes has 100 kB.
 -define(LARGE, 2000).
 %% A day, as in the agent.
@@ -103,9 +106,18 @@ matches(Pattern, Host) ->
     end.
 
 -spec call(http(), call()) -> result().
-call(#{table := Table} = Http, Call) ->
+call(Http, Call) ->
+    case rollcall_job:isolate(?CALL_TIMEOUT, fun() -> perform(Http, Call) end) of
+        {ok, Result} -> Result;
+        {error, timeout} -> {error, timeout, "The call to the function timed out."};
+        {error, Cause} -> {error, crashed, ["The call to the function crashed (", Cause, ")."]}
+    end.
+
+perform(#{table := Table} = Http, Call) ->
     Kind = element(1, Call),
     try send_compressed(Http, Kind, request(Call)) of
+        {304, Headers, _} when Kind =:= wait ->
+            {unchanged, Headers};
         {Status, Headers, _} = Response ->
             [ets:insert(Table, {{retry_at, Kind}, now_ms() + requested_delay(Headers)}) || Status >= 400],
             result(Response, ets:lookup_element(Table, token, 2))
@@ -228,9 +240,13 @@ exchange(Socket, #{server := Server} = Http, Kind, Request) ->
 timeout(wait) -> ?WAIT + ?TIMEOUT;
 timeout(_) -> ?TIMEOUT.
 
+%% An idle socket belongs to the table's owner, so it stays open if the call that has taken it is killed. Only one call
+%% of each kind runs at a time, and the next one closes it.
 take_idle(Table, Kind) ->
+    [rollcall_http_socket:close(Socket) || {_, Socket} <- ets:take(Table, {taken, Kind})],
     case [{Socket, rollcall_http_socket:is_idle(Socket)} || {_, Socket} <- ets:take(Table, slot(Kind))] of
         [{Socket, true}] ->
+            ets:insert(Table, {{taken, Kind}, Socket}),
             Socket;
         [{Socket, false}] ->
             rollcall_http_socket:close(Socket),
@@ -240,6 +256,7 @@ take_idle(Table, Kind) ->
     end.
 
 keep_idle(Socket, #{table := Table, owner := Owner}, Kind, Headers) ->
+    ets:delete(Table, {taken, Kind}),
     rollcall_http_socket:give(Socket, Owner),
     IsClosing = string:lowercase(proplists:get_value("connection", Headers, "")) =:= "close",
     not IsClosing andalso ets:insert_new(Table, {slot(Kind), Socket}).
@@ -269,8 +286,6 @@ seconds_until(Date) ->
 
 result({200, Headers, Text}, _) ->
     {ok, Headers, Text};
-result({304, Headers, _}, _) ->
-    {unchanged, Headers};
 result({Status, Headers, Text}, Token) ->
     case {proplists:get_value("content-type", Headers), binary:split(Text, [<<" ">>, <<"\n">>])} of
         %% The function's errors have the form `CODE [function] DETAIL'. The bracket tells them from a proxy's.

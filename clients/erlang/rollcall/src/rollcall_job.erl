@@ -5,18 +5,26 @@
 %% to learn of their crashes. The other functions here wait for the result.
 -module(rollcall_job).
 
--export([start/1, stop/1, map/2, race/3, within/3]).
+-export([start/1, stop/1, map/2, race/3, within/3, isolate/2, cause/1]).
 
 -spec start(fun(() -> term())) -> pid().
 start(Work) ->
     Owner = self(),
     spawn_link(fun() ->
-        Owner ! {job, self(), Work()},
+        Owner ! {job, self(), run(Work)},
         Monitor = monitor(process, Owner),
         receive
             {'DOWN', Monitor, _, _, _} -> exit(shutdown)
         end
     end).
+
+%% The runtime would log an exception with its values, which may include the token.
+run(Work) ->
+    try
+        Work()
+    catch
+        _:Reason:Stack -> exit({crashed, cause({Reason, Stack})})
+    end.
 
 -spec stop(pid()) -> ok.
 stop(Pid) ->
@@ -61,6 +69,19 @@ either(First, Second) -> {failed, First, Second}.
 within(Timeout, Work, Default) ->
     await(start(Work), Timeout, Default).
 
+%% As `within/3', but neither a crash of `Work' nor one of a process that it has linked reaches the caller.
+-spec isolate(timeout(), fun(() -> Result)) -> {ok, Result} | {error, timeout | binary()}.
+isolate(Timeout, Work) ->
+    Guard = fun() ->
+        process_flag(trap_exit, true),
+        Pid = start(Work),
+        receive
+            {job, Pid, Result} -> {ok, Result};
+            {'EXIT', _, Reason} -> {error, cause(Reason)}
+        end
+    end,
+    within(Timeout, Guard, {error, timeout}).
+
 await(Pid) ->
     await(Pid, infinity, none).
 
@@ -72,3 +93,20 @@ await(Pid, Timeout, Default) ->
         end,
     stop(Pid),
     Result.
+
+%% Describes an exit reason by its kind and its place, without any value: `badmatch in m:f/1'.
+-spec cause(term()) -> binary().
+cause({crashed, Cause}) when is_binary(Cause) ->
+    Cause;
+cause({Reason, [{Module, Function, Arguments, Location} | _]}) when length(Arguments) >= 0 ->
+    cause({Reason, [{Module, Function, length(Arguments), Location}]});
+cause({Reason, [{Module, Function, Arity, _} | _]}) when is_atom(Module), is_atom(Function), is_integer(Arity) ->
+    unicode:characters_to_binary(io_lib:format("~ts in ~ts:~ts/~b", [cause(Reason), Module, Function, Arity]));
+cause(#{'__struct__' := ElixirException}) ->
+    cause(ElixirException);
+cause(Reason) when tuple_size(Reason) > 0 ->
+    cause(element(1, Reason));
+cause(Reason) when is_atom(Reason) ->
+    atom_to_binary(Reason);
+cause(_) ->
+    <<"exception">>.

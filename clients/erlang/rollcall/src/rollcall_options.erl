@@ -1,7 +1,7 @@
 %% @private Checks the options of the client.
 -module(rollcall_options).
 
--export([check/1, join_timeout/1]).
+-export([check/1, default_join_timeout/0]).
 
 -define(JOIN_TIMEOUT, 5000).
 -define(DEFAULTS, #{
@@ -31,11 +31,9 @@ check(Options) ->
         error:_ -> {error, "The options must be a map or a list of {Key, Value}."}
     end.
 
-%% Reads `join_timeout' from options that have passed the check.
--spec join_timeout(map() | list()) -> non_neg_integer().
-join_timeout(Options) when is_list(Options) -> join_timeout(maps:from_list(Options));
-join_timeout(#{join_timeout := Ms}) when is_integer(Ms) -> Ms;
-join_timeout(_) -> ?JOIN_TIMEOUT.
+-spec default_join_timeout() -> pos_integer().
+default_join_timeout() ->
+    ?JOIN_TIMEOUT.
 
 %% These are what programs get for an unset environment variable, so they count as not given.
 is_unset(Value) ->

@@ -1,14 +1,13 @@
 %% @private What the client tells its user: the current errors, the log and the events.
 -module(rollcall_report).
 
--export([new/1, troubles/2, is_failing/2, failed/4, planned/2, succeeded/2, retain/2, emit/4]).
+-export([new/0, troubles/2, is_failing/2, failed/4, planned/2, succeeded/2, retain/2]).
 -export_type([report/0]).
 -include_lib("kernel/include/logger.hrl").
 
 -type subject() :: plan | register | wait | {dial | evict, node()}.
 -type level() :: info | warning.
 -record(report, {
-    on_event :: none | fun(([atom()], map(), map()) -> term()),
     errors = #{} :: #{subject() => {Code :: atom() | binary(), Message :: binary(), At :: integer(), level()}},
     %% The error code of each failing source of the function.
     failures = #{} :: #{binary() => binary()},
@@ -20,9 +19,9 @@
 %% A held join is reported again within this time.
 -define(HELD, 15000).
 
--spec new(none | fun(([atom()], map(), map()) -> term())) -> report().
-new(OnEvent) ->
-    #report{on_event = OnEvent}.
+-spec new() -> report().
+new() ->
+    #report{}.
 
 %% A dial can take seconds to fail, so the `Missing' peers count before it has.
 -spec troubles(Missing :: [node()], report()) -> #{atom() => binary()}.
@@ -51,7 +50,7 @@ failed(Subject, {error, Code, Text}, Level, #report{errors = Errors} = Report) -
         _ ->
             Warnings = [Warning || {_, Warning, _, warning} <- maps:values(Errors)],
             [?LOG(Level, "rollcall: ~ts", [Message]) || not lists:member(Message, Warnings)],
-            [emit([Subject, error], #{}, #{reason => Code}, Report) || is_atom(Subject)],
+            [rollcall_events:emit([Subject, error], #{}, #{reason => Code}) || is_atom(Subject)],
             Report#report{errors = Errors#{Subject => {Code, Message, Now, Level}}}
     end.
 
@@ -83,7 +82,7 @@ log_source_failure(Id, Code) ->
 -spec succeeded(subject(), report()) -> report().
 succeeded(Call, #report{errors = Errors} = Report) when is_atom(Call), is_map_key(Call, Errors) ->
     ?LOG_NOTICE("rollcall: calls to the function succeed again (~ts)", [Call]),
-    emit([Call, ok], #{}, #{}, Report),
+    rollcall_events:emit([Call, ok], #{}, #{}),
     Report#report{errors = maps:remove(Call, Errors)};
 succeeded(Subject, #report{errors = Errors} = Report) ->
     Report#report{errors = maps:remove(Subject, Errors)}.
@@ -92,13 +91,3 @@ succeeded(Subject, #report{errors = Errors} = Report) ->
 -spec retain(fun((subject()) -> boolean()), report()) -> report().
 retain(IsWanted, #report{errors = Errors} = Report) ->
     Report#report{errors = maps:filter(fun(Subject, _) -> IsWanted(Subject) end, Errors)}.
-
--spec emit([atom()], map(), map(), report()) -> term().
-emit(_, _, _, #report{on_event = none}) ->
-    ok;
-emit(Event, Measurements, Metadata, #report{on_event = OnEvent}) ->
-    try
-        OnEvent([rollcall | Event], Measurements, Metadata)
-    catch
-        Class:Reason:Stack -> ?LOG_ERROR("rollcall: on_event failed with ~p:~p at ~p", [Class, Reason, Stack])
-    end.

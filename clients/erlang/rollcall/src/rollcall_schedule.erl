@@ -5,7 +5,7 @@
 
 -export([new/1, at/3, next/1, take_due/2]).
 -export([planned/2, has_just_planned/2, changed/2, begin_redials/2, redialled/2]).
--export([retry_delay/1, restart_check_delay/0, jitter/1]).
+-export([retry_delay/1, restart_check_delay/0, restart_delay/2, jitter/1]).
 -export_type([schedule/0, task/0]).
 
 %% The delay after a failed call, and the maximum pause between consecutive plans.
@@ -20,6 +20,10 @@
 %% that a node that restarts meanwhile has its peers at the start.
 -define(REDIAL, 500).
 -define(MAX_REDIAL, 3000).
+%% The backoff of a process that has crashed. It begins again once the process has run for ?STABLE.
+-define(RESTART, 10).
+-define(MAX_RESTART, 3000).
+-define(STABLE, 10000).
 
 -type task() :: plan | members_changed | redial | restart_check | health | leave_again.
 -record(schedule, {
@@ -91,6 +95,11 @@ retry_delay(false) -> jitter(?RETRY).
 -spec restart_check_delay() -> pos_integer().
 restart_check_delay() ->
     jitter(?MAX_REDIAL).
+
+%% The delay before a process is restarted, given the delay before its last start.
+-spec restart_delay(Previous :: non_neg_integer(), Uptime :: integer()) -> pos_integer().
+restart_delay(Previous, Uptime) when Previous =:= 0; Uptime >= ?STABLE -> ?RESTART;
+restart_delay(Previous, _) -> min(2 * Previous, ?MAX_RESTART).
 
 %% Adds up to 10%, so that the nodes of a cluster do not all call at once.
 -spec jitter(non_neg_integer()) -> pos_integer().

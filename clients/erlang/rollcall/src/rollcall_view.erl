@@ -4,7 +4,7 @@
 %% are passed in as a `world()', so its tests need no nodes.
 -module(rollcall_view).
 
--export([new/1, plan_request/2, planned/4, plan_failed/3, unchecked/3, checked/4]).
+-export([new/1, resume/2, plan_request/2, planned/4, plan_failed/3, unchecked/3, checked/4]).
 -export([connected/2, disconnected/3, announced/3, stopping/2, restarted/2]).
 -export([to_dial/3, to_redial/2, dial_succeeded/2, dial_failed/4]).
 -export([count_peers/2, confirm_formed/1, left/1, check_join/2]).
@@ -38,6 +38,14 @@
 new(#{connected := Connected}) ->
     #view{peers = rollcall_peers:new(), absences = rollcall_absence:new(Connected)}.
 
+%% Continues after a restart of the client. A peer that has connected meanwhile could not announce that it stays.
+-spec resume(world(), view()) -> view().
+resume(#{connected := Connected} = World, #view{intents = Intents} = View) ->
+    Stay = fun(Node, Next) -> Next#view{absences = rollcall_absence:announced(Node, stays, Next#view.absences)} end,
+    Peers = [Node || Node <- Connected, is_peer(Node, View)],
+    Staying = View#view{intents = maps:merge(Intents, maps:from_keys(Peers, stays))},
+    count_peers(World, lists:foldl(Stay, Staying, Peers)).
+
 %% Plans
 
 -spec plan_request(world(), view()) -> {Request :: map(), view()}.
@@ -63,7 +71,7 @@ planned(#{connected := Judged}, Plan, #{connected := Connected}, View) ->
 plan_failed(#{ended := Sent}, Code, #view{ended = Ended} = View) ->
     Next = View#view{ended = maps:merge(Sent, Ended)},
     %% The function would refuse such a state again and again. Without a state it disconnects no node.
-    case lists:member(Code, [<<"bad_state">>, <<"body_too_large">>]) of
+    case lists:member(Code, [<<"bad_state">>, <<"bad_body">>, <<"body_too_large">>]) of
         true -> Next#view{state = none};
         false -> Next
     end.

@@ -1,0 +1,102 @@
+%% @private The process that registers this node and renews its lease, with blocking calls.
+%%
+%% It needs nothing from the other processes, so the node stays listed while they restart. It keeps the lease's id in
+%% rollcall_store, so peers do not take its own restart for that of the node. A node that is no longer listed keeps
+%% registering: a lapsed lease may be the cause.
+-module(rollcall_lease).
+-behaviour(gen_server).
+
+-export([start_link/1, result/0, renew_early/0, deregister/1]).
+-export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
+
+-record(lease, {
+    id :: string(),
+    result = none :: none | ok | rollcall_http:error()
+}).
+-record(state, {config :: rollcall_root:config(), lease :: #lease{}, timer :: reference() | none}).
+
+-spec start_link(rollcall_root:config()) -> gen_server:start_ret().
+start_link(#{register := false}) ->
+    ignore;
+start_link(Config) ->
+    gen_server:start_link({local, ?MODULE}, ?MODULE, Config, [{hibernate_after, 1000}]).
+
+%% The result of the last registration or renewal.
+-spec result() -> none | ok | rollcall_http:error().
+result() ->
+    case rollcall_store:get(lease, none) of
+        none -> none;
+        #lease{result = Result} -> Result
+    end.
+
+%% Sends the health report ahead of time, unless the last renewal has failed.
+-spec renew_early() -> ok.
+renew_early() ->
+    gen_server:cast(?MODULE, renew_early).
+
+%% Ends the lease. Stop this process first, or it registers again.
+-spec deregister(rollcall_http:http()) -> ok.
+deregister(Http) ->
+    case rollcall_store:get(lease, none) of
+        none -> ok;
+        %% If this fails, the lease expires.
+        #lease{id = Id} -> rollcall_http:call(Http, {deregister, Id})
+    end,
+    ok.
+
+init(Config) ->
+    Lease = rollcall_store:get(lease, #lease{id = new_id()}),
+    rollcall_store:put(lease, Lease),
+    gen_server:cast(self(), renew),
+    {ok, #state{config = Config, lease = Lease, timer = none}}.
+
+handle_call(_, _, State) ->
+    {reply, {error, unknown_request}, State}.
+
+handle_cast(renew, State) ->
+    {noreply, renew(State)};
+handle_cast(renew_early, #state{lease = #lease{result = ok}, timer = Timer} = State) when Timer =/= none ->
+    erlang:cancel_timer(Timer),
+    {noreply, renew(State)};
+handle_cast(_, State) ->
+    {noreply, State}.
+
+handle_info({timeout, Timer, renew}, #state{timer = Timer} = State) ->
+    {noreply, renew(State)};
+handle_info(_, State) ->
+    {noreply, State}.
+
+renew(#state{config = #{http := Http, register := Options}, lease = Before} = State) ->
+    Call = {register, Before#lease.id, Options, rollcall_client:take_health_report()},
+    {Delay, Lease} =
+        case read(rollcall_http:call(Http, Call)) of
+            {ok, Ttl} ->
+                {rollcall_schedule:jitter(Ttl div 3), Before#lease{result = ok}};
+            %% Someone has deregistered this id. If a new one is refused too, the usual delay applies.
+            {error, <<"left">>, _} when Before#lease.result =:= ok ->
+                {0, #lease{id = new_id()}};
+            {error, <<"left">>, _} = Error ->
+                {retry_delay(Http), #lease{id = new_id(), result = Error}};
+            Error ->
+                {retry_delay(Http), Before#lease{result = Error}}
+        end,
+    rollcall_store:put(lease, Lease),
+    rollcall_client:notify(lease_changed),
+    State#state{lease = Lease, timer = erlang:start_timer(Delay, self(), renew)}.
+
+read({ok, _, Text}) ->
+    case rollcall_text:lease(Text) of
+        {ok, Ttl} -> {ok, Ttl};
+        error -> {error, no_lease, "The function's response to the registration has no lease duration."}
+    end;
+read(Error) ->
+    Error.
+
+retry_delay(Http) ->
+    RetryAfter = rollcall_schedule:jitter(rollcall_http:retry_after(Http, register)),
+    max(rollcall_schedule:retry_delay(rollcall_root:is_starting()), RetryAfter).
+
+%% Each start of a node needs an id of its own.
+new_id() ->
+    Seed = {node(), self(), make_ref(), os:system_time(), os:getpid()},
+    binary_to_list(binary:encode_hex(erlang:md5(term_to_binary(Seed)))).
