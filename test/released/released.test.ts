@@ -14,19 +14,20 @@ import { parseConfig } from '../../core/config/config.ts'
 import { parseState } from '../../core/plan/state-schema.ts'
 import { exampleEnv as env } from '../support/documents.ts'
 import { missingPrograms } from '../support/programs.ts'
-import { loadApi, type Accepted, refusedOf } from './accepted/probe.ts'
+import { loadApi, refusedOf } from './accepted/probe.ts'
+import { linesOf, valuesOf } from './difference.ts'
+import { listReleases } from './release-directory.ts'
 import { openStored } from './stores.ts'
 import { readSurface } from './surface/surface.ts'
 
-// Each directory beside this file has what users wrote for one release, and what they stored with it. All of it must go on working. A directory
-// only grows: if a test here fails, change the program, or name what ends in ended.txt.
+// Each release's directory has what users wrote for it, and what they stored with it. All of it must go on working: if
+// a test here fails, change the product, or name what ends in ended.txt. What several releases have recorded is checked
+// under the last of them: see difference.ts.
 
 // When the registries in `data/` were last asked.
 const STORED_AT = Date.UTC(2026, 0, 1, 0, 0, 5)
 
-const releases = readdirSync(import.meta.dirname).filter((name) =>
-  existsSync(join(import.meta.dirname, name, 'surface')),
-)
+const releases = listReleases()
 const { lines: today, types } = await readSurface()
 after(() => types.close())
 const api = await loadApi(join(import.meta.dirname, '../..'))
@@ -34,11 +35,13 @@ const api = await loadApi(join(import.meta.dirname, '../..'))
 // Scripts and programs start `rollcall`, and that starts `node`.
 process.env.PATH = [join(import.meta.dirname, 'bin'), dirname(process.execPath), process.env.PATH].join(delimiter)
 
-function linesOf(file: string): string[] {
-  return readFileSync(file, 'utf8')
-    .split('\n')
-    .filter((line) => line !== '' && !line.startsWith('#'))
-}
+test('releases.txt lists every release, and the newest has its recordings', () => {
+  const directories = readdirSync(import.meta.dirname).filter((name) => /^\d/.test(name))
+  assert.deepEqual(releases.toSorted(), directories.toSorted())
+  const newest = join(import.meta.dirname, releases.at(-1) ?? '')
+  for (const file of ['surface/types.txt', 'accepted/shapes.txt', 'accepted/values.json'])
+    assert.ok(existsSync(join(newest, file)), file)
+})
 
 for (const release of releases) {
   const directory = join(import.meta.dirname, release)
@@ -59,7 +62,7 @@ for (const release of releases) {
 
   describe(`what ${release} accepted`, () => {
     const shapes = linesOf(join(directory, 'accepted/shapes.txt'))
-    const values = JSON.parse(readFileSync(join(directory, 'accepted/values.json'), 'utf8')) as Accepted
+    const values = valuesOf(directory)
 
     test('objects and calls need no new member or argument', () => {
       assert.deepEqual(notEnded(shapes.flatMap(types.newlyRequired).map((path) => `required ${path}`)), [])

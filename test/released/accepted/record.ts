@@ -1,16 +1,18 @@
 // Records what a release accepts, by running its own code and reading its own types, and copies its Erlang client:
 //   node test/released/accepted/record.ts VERSION-COMMIT [CHECKOUT]
 // CHECKOUT is a directory with that release and its dependencies, by default this one. The release needs its
-// `surface/` first.
+// `surface/` first. It becomes the newest, and the previous release is reduced to its difference from it.
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { releaseDirectory } from '../release-directory.ts'
+import { groupOptions, keepDifference } from '../difference.ts'
+import { appendRelease, listReleases, newReleaseDirectory } from '../release-directory.ts'
 import { entriesOf, readTypes } from '../surface/types.ts'
 import { NAMES, REGISTRATIONS, VALUES } from './candidates.ts'
 import { type Accepted, acceptsName, acceptsOption, acceptsRegistration, loadApi, select } from './probe.ts'
 
-const [release, checkout = join(import.meta.dirname, '../../..')] = process.argv.slice(2)
-const [root, directory] = [resolve(checkout), releaseDirectory(release)]
+const [release = '', checkout = join(import.meta.dirname, '../../..')] = process.argv.slice(2)
+const root = resolve(checkout)
+const directory = newReleaseDirectory(release)
 const api = await loadApi(root)
 
 // A line has a path, and after it perhaps a mark, a value or a default. Any option may also be a list.
@@ -20,11 +22,8 @@ const paths = [...new Set(lines.flatMap((path) => [path, `${path}[]`, `${path}.*
 const fromVariables = VALUES.filter((value) => typeof value === 'string' && /[$%<{@]/.test(value))
 const options = [false, true].flatMap((isVariable) => {
   const candidates = isVariable ? fromVariables : VALUES
-  const groups = Map.groupBy(paths, (path) =>
-    JSON.stringify(candidates.filter((value) => acceptsOption(api, path, value, isVariable))),
-  )
-  groups.delete('[]')
-  return [...groups].map(([values, paths]) => ({ paths, values: JSON.parse(values) as unknown[], isVariable }))
+  const acceptedAt = (path: string) => candidates.filter((value) => acceptsOption(api, path, value, isVariable))
+  return groupOptions(paths, isVariable, acceptedAt)
 })
 const accepted: Accepted = {
   names: await select(NAMES, (name) => acceptsName(api, name)),
@@ -40,3 +39,7 @@ types.close()
 
 // Deployed nodes keep this client, so tests run it against later functions and beside later clients.
 cpSync(join(root, 'clients/erlang/rollcall/src'), join(directory, 'erlang'), { recursive: true })
+
+const previous = listReleases().at(-1)
+appendRelease(release)
+if (previous !== undefined) keepDifference(join(directory, '..', previous), directory)

@@ -2,7 +2,7 @@ import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import openapi from '../../../functions/public/openapi.json' with { type: 'json' }
 import { configJsonSchema } from '../../../cli/config/schema.ts'
-import { releaseDirectory } from '../release-directory.ts'
+import { newReleaseDirectory } from '../release-directory.ts'
 import { agentLines } from './agent.ts'
 import { commandLines } from './commands.ts'
 import { httpLines } from './http.ts'
@@ -49,7 +49,7 @@ function variables(): string[] {
 
 // As a program, this file writes the surface of a new release.
 if (import.meta.main) {
-  const directory = join(releaseDirectory(process.argv[2]), 'surface')
+  const directory = join(newReleaseDirectory(process.argv[2]), 'surface')
   const { lines, types } = await readSurface()
   mkdirSync(directory, { recursive: true })
   writeFileSync(join(directory, '../ended.txt'), '', { flag: 'a' })
