@@ -5,7 +5,9 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { gzipSync } from 'node:zlib'
 import { build } from 'esbuild'
+import { assertBelowCeiling } from '../support/bundle-ceilings.ts'
 import { runCli, startCli } from '../support/cli-process.ts'
 import { IDLE, directoryWith } from './set-up.ts'
 
@@ -124,7 +126,12 @@ test('leaving through a running agent loads a socket, but not the core, the comm
   for (const word of ['source_doubted', 'Usage:', 'unreadable', 'node:http', 'fetch(']) {
     assert.ok(!started.includes(word), `${word} is not in it`)
   }
-  assert.ok(started.length < 16_384, `${started.length} bytes`)
+})
+
+test('the built command line stays below its ceiling', async (t) => {
+  const { all } = await readChunks()
+  const entry = await readFile(bin, 'utf8')
+  assertBelowCeiling(t, 'command', gzipSync(entry + all).length)
 })
 
 test('the licences of all bundled packages are beside the built command line', async () => {

@@ -11,6 +11,7 @@ import { build } from 'esbuild'
 import { createWorker } from '../../functions/worker-host.ts'
 import { serveLoopback } from '../support/loopback.ts'
 import { startBrowser } from '../support/browser.ts'
+import { assertBelowCeiling } from '../support/bundle-ceilings.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { partsOf } from '../support/worker-bundle.ts'
 import { installed } from '../lab/runtimes/hosts.ts'
@@ -73,29 +74,32 @@ function siteOf(directory: string): RequestListener {
 
 /** Bundles a program for each entry, without the optional packages, and runs it. `bin` is the directory of `node`. */
 export function checkBundles({ directory }: Pick<Installed, 'directory'>, bin: string): void {
-  for (const [entry, kB] of Object.entries({ 'rollcall/client': 14.5, rollcall: 14.5, 'rollcall/functions': 16 })) {
-    it(`adds at most ${kB} kB, compressed, to a bundle with the client of ${entry}`, async (t) => {
-      const stdin = { contents: `export { createClient } from '${entry}'`, resolveDir: directory }
-      const { outputFiles } = await build({ stdin, bundle: true, minify: true, format: 'esm', write: false })
-      const { length } = gzipSync(outputFiles[0]?.contents ?? '')
-      t.diagnostic(`${length} bytes`)
-      assert.ok(length > 5_000 && length <= kB * 1_000, `${length} bytes`)
+  for (const [name, entry] of [
+    ['createClient', 'rollcall'],
+    ['createClient', 'rollcall/client'],
+    ['createClient', 'rollcall/functions'],
+    ['plan', 'rollcall/core'],
+    ['createApp', 'rollcall/functions'],
+    ['createMinimalApp', 'rollcall/functions'],
+  ] as const) {
+    it(`keeps a bundle with ${name} from ${entry} below its ceiling`, async (t) => {
+      const { bytes } = await bundleOf(name, entry)
+      assertBelowCeiling(t, name, bytes)
     })
   }
 
-  /** The files in a bundle with one export of `rollcall/functions`, and its compressed size. */
-  async function bundleOf(name: string) {
-    const stdin = { contents: `export { ${name} } from 'rollcall/functions'`, resolveDir: directory }
+  /** The files in a bundle with one export, and its compressed size. */
+  async function bundleOf(name: string, entry = 'rollcall/functions') {
+    const stdin = { contents: `export { ${name} } from '${entry}'`, resolveDir: directory }
     const options = { stdin, bundle: true, minify: true, format: 'esm', write: false, metafile: true } as const
     const { outputFiles, metafile } = await build(options)
     const files = partsOf(metafile).flatMap(([file, bytes]) => (bytes > 0 ? file : []))
     return { files: files.join('\n'), bytes: gzipSync(outputFiles[0].contents).length }
   }
 
-  it('adds no source, store or page to a bundle with createMinimalApp, which has at most 59.4 kB', async () => {
-    const { files, bytes } = await bundleOf('createMinimalApp')
+  it('adds no source, store or page to a bundle with createMinimalApp', async () => {
+    const { files } = await bundleOf('createMinimalApp')
     assert.doesNotMatch(files, /dist\/(sources\/(dns|aws|http)|functions\/stores|runtime\/page)/)
-    assert.ok(bytes <= 59_400, `${bytes} bytes`)
   })
 
   it('adds no import of an optional package to a bundle with createApp', async () => {

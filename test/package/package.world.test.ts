@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import manifest from '../../package.json' with { type: 'json' }
 import { ASSETS } from '../../runtime/page/assets.ts'
+import { assertBelowCeiling } from '../support/bundle-ceilings.ts'
 import { headingsOf } from '../support/documents.ts'
 import { checkFirstSteps } from './command.ts'
 import { commandOf, installPackage } from './installed.ts'
@@ -13,8 +14,6 @@ import { checkLibrary, checkTypes, writeConsumer } from './library.ts'
 import { oldestNode, promisedNodes } from './nodes.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-// About a quarter above the real size. A library that was added by mistake exceeds it.
-const MAX_BYTES = { packed: 1_900_000, unpacked: 6_250_000 }
 
 // everywhere.world.test.ts runs the tests with the other versions.
 const oldest = oldestNode()
@@ -116,10 +115,9 @@ describe('the packed package', { skip: missing }, () => {
     }
   })
 
-  it('adds only the used code to a bundle: 33 kB for plan, and less than a tenth of that for isNodeName', async () => {
+  it('adds only the used code to a bundle: isNodeName costs less than a tenth of plan', async () => {
     const [name, decision] = [await bytesOf('isNodeName'), await bytesOf('plan, defaultPolicy')]
     assert.ok(name > 0 && name < decision / 10, `${name} bytes`)
-    assert.ok(decision > 10_000 && decision <= 33_000, `${decision} bytes`)
   })
 
   it('imports only Node and its dependencies', async () => {
@@ -146,12 +144,7 @@ describe('the packed package', { skip: missing }, () => {
     }
   })
 
-  it('stays small', async () => {
-    const sizes = await Promise.all((await filesOf()).map(async (file) => (await stat(join(root, file))).size))
-    const unpacked = sizes.reduce((sum, bytes) => sum + bytes, 0)
-    assert.ok(size < MAX_BYTES.packed, `${size} bytes packed`)
-    assert.ok(unpacked < MAX_BYTES.unpacked, `${unpacked} bytes unpacked`)
-  })
+  it('stays below its ceiling', (t) => assertBelowCeiling(t, 'package', size))
 
   it('has its types first in each export, because the first matching condition counts', () => {
     for (const targets of Object.values(manifest.exports)) assert.deepEqual(Object.keys(targets), ['types', 'default'])

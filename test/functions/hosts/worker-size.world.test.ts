@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { gzipSync } from 'node:zlib'
 import { build, type Metafile } from 'esbuild'
-import { ownParts, PARTS, partsOf, sizesOf, WORKER_BUNDLE } from '../../support/worker-bundle.ts'
+import { assertBelowCeiling } from '../../support/bundle-ceilings.ts'
+import { partsOf, WORKER_BUNDLE, workerBytes } from '../../support/worker-bundle.ts'
 
 describe('the bundle of the worker', () => {
   let metafile: Metafile
@@ -12,17 +12,14 @@ describe('the bundle of the worker', () => {
     ;({ metafile } = await build(WORKER_BUNDLE))
   })
 
-  for (const part of PARTS) {
-    it(`holds at most ${part.atMost} bytes for ${part.name}, the libraries not counted`, () => {
-      const { bytes = 0, files } = sizesOf(metafile).find((size) => size.part === part) ?? {}
-      assert.ok(bytes > 0 && bytes <= part.atMost, `${bytes} bytes in ${files?.join(', ')}`)
-    })
-  }
+  it('stays below its ceiling', async (t) => {
+    assertBelowCeiling(t, 'worker', await workerBytes())
+  })
 
-  it('costs at most 54 KiB of compressed upload for rollcall itself', async () => {
-    const { outputFiles } = await build({ ...WORKER_BUNDLE, packages: 'external' })
-    const bytes = gzipSync(outputFiles[0]?.contents ?? '').length
-    assert.ok(bytes > 1024 && bytes <= 54 * 1024, `${bytes} bytes`)
+  it('contains the warm-up, health, the registry, its sources and the status page', () => {
+    const files = partsOf(metafile).flatMap(([file, size]) => (size > 0 ? file : []))
+    const parts = [/warm-up/, /health\//, /durable-object/, /sources\/http/, /sources\/dns\//, /runtime\/page\//]
+    for (const part of parts) assert.match(files.join('\n'), part)
   })
 
   it('contains no code that only other hosts and agents need', () => {
@@ -52,9 +49,6 @@ describe('the bundle of the worker', () => {
       const contents = ["{ buildReadOnlyApp } from './api/app.ts'", ...chosen.map(([, from]) => from)]
       const stdin = { contents: contents.map((from) => `export ${from}`).join('\n'), resolveDir }
       const { metafile: made } = await build({ ...WORKER_BUNDLE, entryPoints: [], stdin })
-      const bytes = ownParts(partsOf(made)).reduce((sum, [, size]) => sum + size, 0)
-      if (chosen.length === 0)
-        assert.ok(bytes > 1024 && bytes <= 75.5 * 1024, `${bytes} bytes for members, plan and health`)
       const files = new Set(partsOf(made).flatMap(([file, size]) => (size > 0 ? file : [])))
       assert.ok(files.has('functions/api/app.ts'))
       assert.deepEqual(

@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { build } from 'esbuild'
 import { bundle } from '../../../infra/aws/bundle.ts'
-import { sizesOf, WORKER_BUNDLE } from '../../support/worker-bundle.ts'
+import { CEILINGS } from '../../support/bundle-ceilings.ts'
+import { workerBytes } from '../../support/worker-bundle.ts'
 import { startUpstream } from '../../support/upstream.ts'
 import { lineOf, startNode } from './child.ts'
 import { type Figure, median, timeFigure } from './figure.ts'
@@ -26,7 +26,7 @@ interface Place {
 
 /** The size of the Worker, and its requests per second on workerd. */
 export async function edgeFigures(place: Place): Promise<Figure[]> {
-  return [...(await sizeFigures()), await workerdFigure(place)]
+  return [await sizeFigure(), await workerdFigure(place)]
 }
 
 function configOf(nodes: readonly string[], more: object = {}): string {
@@ -104,17 +104,17 @@ async function coldStart(directory: string, root: string): Promise<ColdStart> {
   }
 }
 
-/** The size of each part of the Worker, beside its limit in test/functions/hosts/worker-size.world.test.ts. */
-async function sizeFigures(): Promise<Figure[]> {
-  const { metafile } = await build(WORKER_BUNDLE)
-  return sizesOf(metafile).map(({ part: { name, atMost }, bytes }) => ({
-    name: `the Worker, minified: ${name}`,
+/** The size of the Worker, beside its ceiling. */
+async function sizeFigure(): Promise<Figure> {
+  const bytes = await workerBytes()
+  return {
+    name: 'the Worker, compressed',
     subject: `${bytes} bytes`,
-    floor: `${atMost} bytes`,
+    floor: `${CEILINGS.worker} bytes`,
     value: bytes,
     unit: 'bytes',
-    aim: { atMost },
-  }))
+    aim: { atMost: CEILINGS.worker },
+  }
 }
 
 /** `GET members` of the Worker, compared with a bare Hono worker that returns the same bytes from the same workerd. */
