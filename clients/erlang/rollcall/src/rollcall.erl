@@ -8,24 +8,26 @@
 -export_type([options/0, status/0]).
 
 -type text() :: unicode:chardata() | atom().
+-type labels() :: #{text() => text() | number()} | [{text(), text() | number()}].
+-type registration() :: #{ttl => pos_integer(), meta => labels()} | [{ttl, pos_integer()} | {meta, labels()}].
 -type options() :: #{
     %% The URL of the function, for example "https://discovery.example.com".
     url := text(),
     %% The topology that this node belongs to.
     topology := text(),
-    %% The token for the function. A fun keeps it out of supervisor reports, and is called again if the function
-    %% refuses the token.
+    %% The token for the function. A fun keeps it out of supervisor reports, and is called again if it raises
+    %% or the function refuses the token.
     token => text() | fun(() -> text()),
     %% Whether this node registers with the function, for a topology with a registry. `ttl' is the lease
     %% duration in ms. By default it does not.
-    register => boolean() | #{ttl => pos_integer(), meta => #{text() => text()}},
+    register => boolean() | registration(),
     %% How long `start_link/1' waits for the node to join, in ms. The default is 5000, and 0 does not wait.
     join_timeout => non_neg_integer(),
     %% A PEM file with the CA certificates that sign the function's certificate. The default is the
     %% system's CAs.
     cacertfile => text(),
     %% A proxy for the calls to the function, as in `httpc:set_options/1'.
-    proxy => {{string(), inet:port_number()}, [string()]},
+    proxy => {{text(), inet:port_number()}, [text()]},
     %% Called for each event, in a process of its own. It has the signature of `telemetry:execute/3'.
     on_event => fun(([atom()], map(), map()) -> term())
 }.
@@ -51,7 +53,7 @@ child_spec(Options) ->
 
 %% @doc Starts the client, and waits until the node has joined, for `join_timeout' at most. It never fails because of
 %% the function. Returns `ignore' if the node is not distributed or there is no `url', so that the same code runs in
-%% development.
+%% development. Options that can never work give `{error, {rollcall, Message}}'.
 -spec start_link(options() | [{atom(), term()}]) -> {ok, pid()} | ignore | {error, term()}.
 start_link(Options) ->
     rollcall_root:start_link(Options).

@@ -29,6 +29,8 @@
 -define(WAIT, 25000).
 %% Longer than a long poll that is retried once. Each step has a shorter limit of its own.
 -define(CALL_TIMEOUT, 70000).
+%% The token fun may ask a secrets manager.
+-define(TOKEN_TIMEOUT, 30000).
 %% A body above this size is compressed. The state of a thousand nodes has 100 kB.
 -define(LARGE, 2000).
 %% A day, as in the agent.
@@ -37,19 +39,21 @@
 -define(USER_AGENT, "rollcall-erlang/2").
 
 %% Prepares the calls, for as long as the caller lives. Returns an error if this machine has no CA certificates.
--spec open(map()) -> {ok, http()} | {error, iodata()}.
+-spec open(map()) -> {ok, http()} | {error, unicode:chardata()}.
 open(#{url := "https:" ++ _, cacertfile := CaFile} = Options) ->
     case authorities(CaFile) of
         {error, Message} ->
             {error, Message};
         _ ->
-            {ok, _} = application:ensure_all_started(ssl),
-            open(Options, fun() -> tls_options(CaFile) end, 443)
+            case application:ensure_all_started(ssl) of
+                {ok, _} -> open(Options, fun() -> tls_options(CaFile) end, 443);
+                {error, Why} -> {error, io_lib:format("Cannot start ssl (~0tP). Add it to the release.", [Why, 10])}
+            end
     end;
 open(Options) ->
     open(Options, none, 80).
 
-open(#{url := Url, topology := Topology, token := {Token, ReadToken}, proxy := Proxy}, Tls, DefaultPort) ->
+open(#{url := Url, topology := Topology, token := ReadToken, proxy := Proxy}, Tls, DefaultPort) ->
     #{host := Host, path := Path} = Parts = uri_string:parse(Url),
     Port =
         case Parts of
@@ -57,7 +61,6 @@ open(#{url := Url, topology := Topology, token := {Token, ReadToken}, proxy := P
             _ -> DefaultPort
         end,
     Table = ets:new(?MODULE, [public]),
-    ets:insert(Table, {token, Token}),
     {ok, #{
         server => #{host => Host, port => Port, tls => Tls, proxy => proxy_for(Host, Proxy)},
         base => Path ++ "/v1/topologies/" ++ uri_string:quote(Topology),
@@ -81,7 +84,14 @@ authorities(File) ->
         {ok, _} ->
             {cacertfile, File};
         {error, Why} ->
-            {error, ["Cannot read cacertfile (", file:format_error(Why), "). Set it to the path of a PEM file."]}
+            {error, ["Cannot read cacertfile", shown(File), " (", file:format_error(Why), "). Set it to a PEM file."]}
+    end.
+
+%% The option may hold a file's contents by mistake, with a private key.
+shown(File) ->
+    case string:find(File, "-----") of
+        nomatch -> [" ", string:slice(File, 0, 200)];
+        _ -> ""
     end.
 
 tls_options(CaFile) ->
@@ -175,12 +185,13 @@ send_compressed(#{table := Table} = Http, Kind, {Method, Path, _, Body} = Reques
 
 %% Sends a refused request once more, if there are other credentials to send.
 send_authorized(#{table := Table} = Http, Kind, Request) ->
+    ets:member(Table, token) orelse read_token(Http, ""),
     Sent = credentials(Http),
     case send(Http, Kind, Request, Sent) of
         {Status, Headers, _} = Refusal when Status =:= 401; Status =:= 403 ->
             IsReplaced = Sent =/= [] andalso proplists:is_defined("rollcall-token", Headers),
             [ets:insert(Table, {authorization_replaced}) || IsReplaced],
-            renew_token(Http, Status),
+            read_token(Http, io_lib:format("The function refused the token (HTTP ~b). ", [Status])),
             case credentials(Http) of
                 Sent -> Refusal;
                 Renewed -> send(Http, Kind, Request, Renewed)
@@ -198,14 +209,13 @@ credentials(#{table := Table}) ->
         {Token, true} -> [{"authorization", "Bearer " ++ Token}, {"rollcall-token", Token}]
     end.
 
-renew_token(#{table := Table, read_token := ReadToken}, Status) ->
-    try
-        ets:insert(Table, {token, ReadToken()})
-    catch
-        %% The reason may contain the token.
-        _:_ ->
-            Message = "The function refused the token (HTTP ~b), and the token fun failed to return another one.",
-            throw({error, <<"unauthenticated">>, io_lib:format(Message, [Status])})
+read_token(#{table := Table, read_token := ReadToken}, Context) ->
+    case rollcall_job:isolate(?TOKEN_TIMEOUT, ReadToken) of
+        {ok, Token} ->
+            ets:insert(Table, {token, Token});
+        {error, Cause} ->
+            Format = "~sThe token fun failed to return a string (~ts), and will be called again.",
+            throw({error, <<"unauthenticated">>, io_lib:format(Format, [Context, Cause])})
     end.
 
 %% Keep-alive

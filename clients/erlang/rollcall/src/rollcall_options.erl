@@ -1,134 +1,196 @@
-%% @private Checks the options of the client.
+%% @private Checks the options of the client, in the forms in which Erlang, Elixir and Gleam programs write them.
+%%
+%% An error stops the user's application, so only what can never work is one.
 -module(rollcall_options).
 
 -export([check/1, default_join_timeout/0]).
+-include_lib("kernel/include/logger.hrl").
 
 -define(JOIN_TIMEOUT, 5000).
 -define(DEFAULTS, #{
-    token => none, register => false, join_timeout => ?JOIN_TIMEOUT, cacertfile => none, proxy => none, on_event => none
+    token => none,
+    register => false,
+    join_timeout => ?JOIN_TIMEOUT,
+    cacertfile => none,
+    proxy => none,
+    on_event => none
 }).
+%% Text from a file may have a byte order mark and a line break, and pasted text a no-break space.
+-define(BLANKS, [16#FEFF, 16#A0, $\s, $\t, $\r, $\n, "\r\n"]).
 
-%% Returns the options with defaults filled in and all text converted to strings, or an error message.
-%% Returns `none' without a url.
-check(Options) when is_map(Options) ->
-    Given = maps:filter(fun(_, Value) -> not is_unset(Value) end, Options),
-    Unknown = maps:keys(maps:without([url, topology | maps:keys(?DEFAULTS)], Given)),
-    case maps:merge(?DEFAULTS, Given) of
-        _ when Unknown =/= [] ->
-            Known = "url, topology, token, register, join_timeout, cacertfile, proxy and on_event",
-            {error, format("Unknown option ~0p. The options are ~s.", [hd(Unknown), Known])};
-        #{url := _, topology := _} = All ->
-            check_values(maps:to_list(All), #{});
-        #{topology := _} ->
-            none;
-        _ ->
-            {error, "Missing option topology. Set it to the name of a topology in the function's config."}
-    end;
+%% Returns the options with defaults filled in and all text as trimmed strings, or `none' without a url. The token
+%% becomes a fun, which is not called here.
+-spec check(term()) -> {ok, map()} | none | {error, unicode:chardata()}.
 check(Options) ->
-    try maps:from_list(Options) of
-        Map -> check(Map)
+    try map(Options) of
+        Map -> check_keys(maps:filter(fun is_set/2, Map))
     catch
-        error:_ -> {error, "The options must be a map or a list of {Key, Value}."}
+        invalid -> {error, "The options must be a map or a keyword list."}
     end.
 
 -spec default_join_timeout() -> pos_integer().
 default_join_timeout() ->
     ?JOIN_TIMEOUT.
 
-%% These are what programs get for an unset environment variable, so they count as not given.
-is_unset(Value) ->
-    lists:member(Value, [undefined, nil, "", <<>>]).
+check_keys(Given) ->
+    Known = [url, topology | lists:sort(maps:keys(?DEFAULTS))],
+    case maps:keys(maps:without(Known, Given)) of
+        [Unknown | _] ->
+            Names = lists:join(", ", lists:map(fun atom_to_list/1, Known)),
+            {error, ["Unknown option ", show(Unknown), ". The options are ", Names, "."]};
+        [] when not is_map_key(url, Given) ->
+            none;
+        [] when not is_map_key(topology, Given) ->
+            {error, "Missing option topology. Set it to the name of a topology in the function's config."};
+        [] ->
+            check_values(maps:to_list(maps:merge(?DEFAULTS, Given)), #{})
+    end.
+
+%% These are what programs get for an unset environment variable. `os:getenv/1' returns `false'.
+is_set(Key, false) -> not lists:member(Key, [url, token, join_timeout, cacertfile, proxy, on_event, ttl]);
+is_set(_, Value) when is_atom(Value) -> not lists:member(Value, [undefined, nil, none]);
+is_set(proxy, {{Host, _}, _}) -> is_set(proxy, Host);
+is_set(_, Value) -> to_text(Value) =/= {ok, ""}.
 
 check_values([], Checked) ->
     {ok, Checked};
 check_values([{Key, Value} | Rest], Checked) ->
-    case value(Key, Value) of
-        {ok, Usable} -> check_values(Rest, Checked#{Key => Usable});
-        Expected -> {error, format("Invalid option ~s. It must be ~s.", [Key, Expected])}
+    try value(Key, Value) of
+        Usable -> check_values(Rest, Checked#{Key => Usable})
+    catch
+        invalid -> {error, io_lib:format("Invalid option ~s~ts. It must be ~s.", [Key, shown(Key, Value), form(Key)])}
     end.
 
-%% The result has the token, and a fun that reads it again.
-value(token, Given) ->
-    ReadAgain = fun() ->
-        {ok, Token} = token(Given),
-        Token
-    end,
-    case token(Given) of
-        {ok, Token} -> {ok, {Token, ReadAgain}};
-        error -> "a string, or a fun that returns one"
-    end;
-value(join_timeout, Ms) when is_integer(Ms), Ms >= 0, Ms < 1 bsl 32 ->
-    {ok, Ms};
-value(join_timeout, _) ->
-    "an integer of milliseconds, or 0 not to wait";
+%% Values. Each function throws `invalid' for one that it cannot read.
+
+value(token, Fun) when is_function(Fun, 0) ->
+    fun() -> token(Fun) end;
+value(token, Value) ->
+    Token = token(Value),
+    fun() -> Token end;
 value(_, none) ->
-    {ok, none};
+    none;
 value(url, Value) ->
-    case string(Value) of
-        "http" ++ _ = Url ->
-            case uri_string:parse(Url) of
-                #{scheme := Scheme, host := [_ | _]} = Parts when
-                    Scheme =:= "http" orelse Scheme =:= "https",
-                    not is_map_key(userinfo, Parts),
-                    not is_map_key(query, Parts)
-                ->
-                    {ok, string:trim(Url, trailing, "/")};
-                _ ->
-                    "a URL like https://discovery.example.com"
-            end;
-        _ ->
-            "a URL like https://discovery.example.com"
-    end;
-value(register, Value) when is_boolean(Value) ->
-    {ok, Value};
+    url(text(Value));
+value(join_timeout, Value) ->
+    integer(Value, 0, 1 bsl 32 - 1);
 value(register, Value) ->
-    Ttl = is_map(Value) andalso maps:get(ttl, Value, 1),
-    Meta = is_map(Value) andalso maps:get(meta, Value, #{}),
-    case is_integer(Ttl) andalso Ttl > 0 andalso is_map(Meta) andalso are_texts(maps:to_list(Meta)) of
-        true -> {ok, Value};
-        false -> "true, false or #{ttl => Ms, meta => #{Key => Text}}"
+    case to_text(Value) of
+        {ok, _} -> boolean(Value);
+        error -> registration(maps:filter(fun is_set/2, map(Value)))
     end;
-value(proxy, {{[_ | _], Port}, Direct} = Proxy) when is_integer(Port), is_list(Direct) ->
-    {ok, Proxy};
-value(proxy, _) ->
-    "{{Host, Port}, HostsWithoutProxy}";
-value(on_event, Value) when is_function(Value, 3) ->
-    {ok, Value};
-value(on_event, _) ->
-    "a function with three arguments";
-value(_, Value) ->
-    case string(Value) of
-        [_ | _] = Text -> {ok, Text};
-        _ -> "a string"
-    end.
+value(proxy, {{Host, Port}, Exceptions}) when length(Exceptions) >= 0 ->
+    {{text(Host), integer(Port, 1, 65535)}, [string:lowercase(text(Each)) || Each <- Exceptions]};
+value(on_event, Fun) when is_function(Fun, 3) ->
+    Fun;
+value(Key, Value) when Key =:= topology; Key =:= cacertfile ->
+    text(Value);
+value(_, _) ->
+    throw(invalid).
 
-token(Function) when is_function(Function, 0) ->
-    token(Function());
+token(Fun) when is_function(Fun, 0) ->
+    token(Fun());
 token(Value) ->
-    case Value =:= none orelse is_unset(Value) orelse string(Value) of
-        true -> {ok, none};
-        Text when is_list(Text) -> {ok, trimmed(Text)};
-        _ -> error
+    case is_set(token, Value) of
+        true -> text(Value);
+        false -> none
     end.
 
-%% A token from a file may have a byte order mark and a line break.
-trimmed(Text) ->
-    case string:trim(Text, both, [16#FEFF, $\s, $\t, $\r, $\n, "\r\n"]) of
-        "" -> none;
-        Token -> Token
+url(Text) ->
+    case uri_string:parse(Text) of
+        #{userinfo := _} -> throw(invalid);
+        #{query := _} -> throw(invalid);
+        #{port := Port} when is_integer(Port), Port > 65535 -> throw(invalid);
+        #{scheme := Scheme, host := [_ | _]} -> url(string:lowercase(Scheme), string:prefix(Text, Scheme));
+        _ -> throw(invalid)
     end.
 
-are_texts(Pairs) ->
-    lists:all(fun({Key, Value}) -> is_list(string(Key)) andalso is_list(string(Value)) end, Pairs).
+url(Scheme, Rest) when Scheme =:= "http"; Scheme =:= "https" -> Scheme ++ string:trim(Rest, trailing, "/");
+url(_, _) -> throw(invalid).
 
-string(Value) when is_atom(Value) ->
-    atom_to_list(Value);
-string(Value) ->
+registration(Given) ->
+    maps:filtermap(fun registration/2, Given).
+
+registration(ttl, Value) ->
+    {true, integer(Value, 1, infinity)};
+registration(meta, Labels) ->
+    {true, maps:from_list([{label(Key), label(Value)} || {Key, Value} <- maps:to_list(map(Labels))])};
+registration(Unknown, _) ->
+    ?LOG_WARNING("rollcall: ignoring ~ts in the register option. Its keys are ttl and meta", [show(Unknown)]),
+    false.
+
+label(Number) when is_number(Number) -> text(io_lib:write(Number));
+label(Value) -> text(Value).
+
+map(Map) when is_map(Map) ->
+    Map;
+map(Pairs) ->
     try
-        unicode:characters_to_list(Value)
+        maps:from_list(Pairs)
+    catch
+        error:badarg -> throw(invalid)
+    end.
+
+boolean(Value) ->
+    case text(Value) of
+        "true" -> true;
+        "false" -> false;
+        _ -> throw(invalid)
+    end.
+
+integer(Value, Min, Max) when is_integer(Value), Value >= Min, Value =< Max ->
+    Value;
+integer(Value, Min, Max) ->
+    case string:to_integer(text(Value)) of
+        {Number, ""} -> integer(Number, Min, Max);
+        _ -> throw(invalid)
+    end.
+
+text(Value) ->
+    case to_text(Value) of
+        {ok, Text} -> Text;
+        error -> throw(invalid)
+    end.
+
+to_text(Value) when is_atom(Value) ->
+    to_text(atom_to_list(Value));
+to_text(Value) ->
+    try unicode:characters_to_list(Value) of
+        Text when is_list(Text) -> {ok, string:trim(Text, both, ?BLANKS)};
+        _NotUtf8 -> error
     catch
         error:badarg -> error
     end.
 
-format(Format, Arguments) ->
-    lists:flatten(io_lib:format(Format, Arguments)).
+%% Messages
+
+form(url) -> "a URL like https://discovery.example.com, without credentials or a query";
+form(token) -> "a string, or a function that returns one";
+form(join_timeout) -> "an integer of milliseconds, or 0 not to wait";
+form(register) -> "true, false or a map or keyword list with ttl (milliseconds) and meta (labels)";
+form(proxy) -> "{{host, port}, hosts_without_proxy}";
+form(on_event) -> "a function with three arguments";
+form(_) -> "a string".
+
+shown(Key, Value) ->
+    case may_hold_secret(Key, Value) of
+        true -> " (not shown, as it may hold a secret)";
+        false -> [": ", show(Value)]
+    end.
+
+may_hold_secret(token, _) ->
+    true;
+may_hold_secret(Key, Value) when Key =:= url; Key =:= proxy ->
+    case to_text(Value) of
+        %% Credentials, a query, or a token in the wrong variable.
+        {ok, Text} -> re:run(Text, "[@?#=]|[A-Za-z0-9_+-]{40}|^[^.:]*$", [unicode]) =/= nomatch;
+        error -> true
+    end;
+may_hold_secret(_, _) ->
+    false.
+
+show(Value) ->
+    case not is_atom(Value) andalso to_text(Value) of
+        {ok, Text} -> io_lib:write_string(string:slice(Text, 0, 200));
+        _ -> io_lib:format("~0tP", [Value, 20])
+    end.

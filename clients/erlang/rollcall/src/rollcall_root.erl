@@ -105,7 +105,7 @@ open(#{join_timeout := Timeout} = Options) ->
     Start = begin_start(Timeout),
     case {rollcall_http:open(Options), whereis(rollcall_agent)} of
         {{ok, Http}, undefined} ->
-            Root = #root{config = maps:remove(token, Options#{http => Http}), start = Start},
+            Root = #root{config = Options#{http => Http}, start = Start},
             {ok, lists:foldl(fun(Module, Next) -> start_child(Module, 0, Next) end, Root, ?CHILDREN)};
         {{ok, _}, Sidecar} ->
             {stop, {already_started, Sidecar}};
@@ -113,8 +113,9 @@ open(#{join_timeout := Timeout} = Options) ->
             refuse(Message)
     end.
 
+%% Elixir and Gleam print only a binary as a string.
 refuse(Message) ->
-    {stop, {rollcall, lists:flatten(Message)}}.
+    {stop, {rollcall, unicode:characters_to_binary(Message)}}.
 
 handle_call(await_join, From, #root{start = {waiting, Callers}} = Root) ->
     {noreply, Root#root{start = {waiting, [From | Callers]}}};

@@ -311,7 +311,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
       ['#{url => "http://127.0.0.1:1"}', /Missing option topology/],
       [`#{${web}, regsiter => true}`, /regsiter.*url, topology, /],
       ['[{topology, web}, {url, "https://me:hunter2@a.test"}]', /option url.*https:/],
-      [`#{${web}, register => #{meta => #{zone => 1}}}`, /option register.*true, false or/],
+      [`#{${web}, register => #{meta => #{zone => {}}}}`, /option register.*true, false or/],
       [`#{${web}, join_timeout => "5s"}`, /option join_timeout.*milliseconds/],
       ['#{topology => web, url => "https://a.test", cacertfile => "/nowhere"}', /no such file or directory/],
     ]
