@@ -65,6 +65,15 @@ const RETRY_PART = 2
 // However long the lease is, a node registers within this time once it can.
 const MAX_RETRY_MS = 10_000
 
+/** Cuts Retry-After short, but only while that can still save the lease: without one, a healthy node is removed. */
+export function limitRetryAfter(
+  retryAfterMs: number,
+  { ttlMs, remainingMs }: { ttlMs: number; remainingMs: number },
+): { waitMs: number; canSaveLease: boolean } {
+  const canSaveLease = ttlMs / 3 < remainingMs
+  return { waitMs: canSaveLease ? Math.min(retryAfterMs, ttlMs / 3) : retryAfterMs, canSaveLease }
+}
+
 /** For `rollcall look`: turns the observation into a failure if the node could not register. `attempt` checks that without side effects. */
 export async function withPreflight(observation: Observation, attempt: () => Promise<void>): Promise<Observation> {
   try {
@@ -154,9 +163,9 @@ export function createLeaseKeeper({
     const maxMs = Math.min(thirdMs, MAX_RETRY_MS)
     const pauseMs = backoffMs(failures, { baseMs: maxMs / RETRY_PART, maxMs, clock })
     failures++
-    // Retry-After is cut short only while that can still save the lease: without one, a healthy node is removed.
-    const canSaveLease = clock.now() + thirdMs < expiresAt
-    const delayMs = (canSaveLease ? Math.min(retryAfterMs, thirdMs) : retryAfterMs) + pauseMs
+    const lease = { ttlMs: grantedMs, remainingMs: expiresAt - clock.now() }
+    const { waitMs, canSaveLease } = limitRetryAfter(retryAfterMs, lease)
+    const delayMs = waitMs + pauseMs
     retryMs = canSaveLease ? 0 : delayMs
     nextAt = clock.now() + delayMs
     if (code === 'left') leftId = id()

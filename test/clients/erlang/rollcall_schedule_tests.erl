@@ -30,6 +30,18 @@ restarts_back_off_until_the_process_has_run_for_a_while_test() ->
     ?assertEqual([10, 20, 3000], [rollcall_schedule:restart_delay(Previous, 5) || Previous <- [0, 10, 3000]]),
     ?assertEqual(10, rollcall_schedule:restart_delay(3000, 10000)).
 
+retry_after_delays_a_renewal_as_in_the_agent_test_() ->
+    {ok, Table} = file:read_file("retry-after.txt"),
+    {match, Rows} = re:run(Table, "^(\\d+) +(\\S+) +(\\d+) +(\\d+)", [global, multiline, {capture, all_but_first, list}]),
+    [
+        ?_assertEqual(Honoured, rollcall_schedule:renewal_retry_delay(0, RetryAfter, {Ttl, Remaining}))
+     || [Ttl, Remaining, RetryAfter, Honoured] <- [lists:map(fun list_to_integer/1, Row) || Row <- Rows]
+    ].
+
+a_short_lease_is_retried_before_it_expires_test() ->
+    Delays = [rollcall_schedule:renewal_retry_delay(5000, 0, {6000, Remaining}) || Remaining <- [4000, 1500, 0]],
+    ?assertEqual([1000, 1000, 5000], Delays).
+
 %% Repeats a step at each deadline, and returns the times between them.
 delays(0, _, _, _) ->
     [];

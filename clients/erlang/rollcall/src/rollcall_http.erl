@@ -27,8 +27,8 @@
 -define(TIMEOUT, 5000).
 %% Most proxies close a request without a response after a minute. The function waits for 30 s at most.
 -define(WAIT, 25000).
-%% Longer than a long poll that is retried once. Each step has a shorter limit of its own.
--define(CALL_TIMEOUT, 70000).
+%% Longer than a long poll that is retried once, with a slow name lookup. Each step has a shorter limit.
+-define(CALL_TIMEOUT, 100000).
 %% The token fun may ask a secrets manager.
 -define(TOKEN_TIMEOUT, 30000).
 %% A body above this size is compressed. The state of a thousand nodes has 100 kB.
@@ -61,6 +61,7 @@ open(#{url := Url, topology := Topology, token := ReadToken, proxy := Proxy}, Tl
             _ -> DefaultPort
         end,
     Table = ets:new(?MODULE, [public]),
+    ets:insert(Table, {rotation, 0}),
     {ok, #{
         server => #{host => Host, port => Port, tls => Tls, proxy => proxy_for(Host, Proxy)},
         base => Path ++ "/v1/topologies/" ++ uri_string:quote(Topology),
@@ -125,6 +126,7 @@ call(Http, Call) ->
 
 perform(#{table := Table} = Http, Call) ->
     Kind = element(1, Call),
+    ets:delete(Table, {retry_at, Kind}),
     try send_compressed(Http, Kind, request(Call)) of
         {304, Headers, _} when Kind =:= wait ->
             {unchanged, Headers};
@@ -220,20 +222,30 @@ read_token(#{table := Table, read_token := ReadToken}, Context) ->
 
 %% Keep-alive
 
-send(#{server := Server, base := Base, table := Table} = Http, Kind, {Method, Path, Headers, Body}, Credentials) ->
+send(#{base := Base, table := Table} = Http, Kind, {Method, Path, Headers, Body}, Credentials) ->
     All = [{"accept", "text/plain"}, {"user-agent", ?USER_AGENT} | Credentials ++ Headers],
     Exchange = fun(Socket) -> exchange(Socket, Http, Kind, {Method, [Base, Path], All, Body}) end,
-    Connect = fun() -> rollcall_http_socket:connect(Server, now_ms() + ?TIMEOUT) end,
     case take_idle(Table, Kind) of
         none ->
-            Exchange(Connect());
+            with_new_socket(Exchange, Http);
         Idle ->
             try
                 Exchange(Idle)
             catch
                 %% The server closed the idle connection as the request left. Every call is idempotent.
-                {failed, closed} -> Exchange(Connect())
+                {failed, closed} -> with_new_socket(Exchange, Http)
             end
+    end.
+
+%% After a failure, the next connection begins with another address.
+with_new_socket(Exchange, #{server := Server, table := Table}) ->
+    Rotation = ets:lookup_element(Table, rotation, 2),
+    try
+        Exchange(rollcall_http_socket:connect(Server, Rotation, ?TIMEOUT))
+    catch
+        {failed, _} = Failure ->
+            ets:insert(Table, {rotation, Rotation + 1}),
+            throw(Failure)
     end.
 
 exchange(Socket, #{server := Server} = Http, Kind, Request) ->

@@ -6,7 +6,7 @@
 %% Failures are thrown as `{failed, Reason}'. A deadline is a monotonic time in ms.
 -module(rollcall_http_socket).
 
--export([connect/2, request/4, is_idle/1, give/2, close/1]).
+-export([connect/3, request/4, is_idle/1, give/2, close/1]).
 -export_type([server/0, socket/0, response/0]).
 
 -type server() :: #{
@@ -20,53 +20,34 @@
 -type headers() :: [{string(), string()}].
 -type response() :: {Status :: integer(), headers(), Body :: binary()}.
 
-%% How long IPv6 is tried alone: RFC 8305, section 5.
--define(IPV6_HEAD_START, 250).
 %% The plan for 10,000 members has less than 4 MB.
 -define(MAX_BYTES, 16 * 1024 * 1024).
 
 -record(reader, {socket :: socket(), deadline :: integer(), buffer = <<>> :: binary(), received = 0 :: integer()}).
 
--spec connect(server(), integer()) -> socket().
-connect(#{proxy := none, host := Host, port := Port} = Server, Deadline) ->
-    secure(open(Host, Port, Deadline), Server, Deadline);
-connect(#{proxy := {Host, Port}, tls := none}, Deadline) ->
-    open(Host, Port, Deadline);
-connect(#{proxy := {Host, Port}} = Server, Deadline) ->
-    Socket = open(Host, Port, Deadline),
+%% `Timeout' is for each step after the name lookup. rollcall_tcp explains `Rotation'.
+-spec connect(server(), Rotation :: non_neg_integer(), pos_integer()) -> socket().
+connect(#{proxy := none, host := Host, port := Port} = Server, Rotation, Timeout) ->
+    Socket = require(rollcall_tcp:connect(Host, Port, Rotation, Timeout)),
+    secure({gen_tcp, Socket}, Server, Timeout);
+connect(#{proxy := {Host, Port}} = Server, Rotation, Timeout) ->
+    Socket = require(rollcall_tcp:connect(Host, Port, Rotation, Timeout)),
+    tunnel({gen_tcp, Socket}, Server, Timeout).
+
+tunnel(Socket, #{tls := none}, _) ->
+    Socket;
+tunnel(Socket, Server, Timeout) ->
     send(Socket, {"CONNECT", authority(Server), [{"host", authority(Server)}], <<>>}),
-    case read_head(#reader{socket = Socket, deadline = Deadline}) of
-        {Status, _, _} when Status div 100 =:= 2 -> secure(Socket, Server, Deadline);
+    case read_head(#reader{socket = Socket, deadline = erlang:monotonic_time(millisecond) + Timeout}) of
+        {Status, _, _} when Status div 100 =:= 2 -> secure(Socket, Server, Timeout);
         {Status, _, _} -> throw({failed, {proxy_refused, Status}})
-    end.
-
-open(Host, Port, Deadline) ->
-    Owner = self(),
-    Open = fun(Address, Family) ->
-        Options = Family ++ [binary, {active, false}, {nodelay, true}],
-        Result = gen_tcp:connect(Address, Port, Options, remaining(Deadline)),
-        [gen_tcp:controlling_process(Socket, Owner) || {ok, Socket} <- [Result]],
-        Result
-    end,
-    Result =
-        case inet:parse_strict_address(Host) of
-            {ok, Ip} -> Open(Ip, []);
-            {error, _} -> either_family(fun() -> Open(Host, [inet6]) end, fun() -> Open(Host, [inet]) end)
-        end,
-    {gen_tcp, require(Result)}.
-
-either_family(Ipv6, Ipv4) ->
-    case rollcall_job:race(Ipv6, Ipv4, ?IPV6_HEAD_START) of
-        {ok, _} = Success -> Success;
-        {failed, Error, {error, nxdomain}} -> Error;
-        {failed, _, Error} -> Error
     end.
 
 secure(Socket, #{tls := none}, _) ->
     Socket;
-secure({gen_tcp, Socket}, #{tls := Options, host := Host}, Deadline) ->
+secure({gen_tcp, Socket}, #{tls := Options, host := Host}, Timeout) ->
     All = [binary, {active, false}, {server_name_indication, Host} | Options()],
-    {ssl, require(ssl:connect(Socket, All, remaining(Deadline)))}.
+    {ssl, require(ssl:connect(Socket, All, Timeout))}.
 
 %% Sends a request and reads its response. The reason is `closed' only if no byte of a response has arrived.
 -spec request(socket(), server(), {string(), iodata(), headers(), binary()}, integer()) -> response().

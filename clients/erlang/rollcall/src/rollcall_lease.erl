@@ -11,6 +11,7 @@
 
 -record(lease, {
     id :: string(),
+    grant = none :: none | {Ttl :: pos_integer(), ExpiresAt :: integer()},
     result = none :: none | ok | rollcall_http:error()
 }).
 -record(state, {config :: rollcall_root:config(), lease :: #lease{}, timer :: reference() | none}).
@@ -68,17 +69,19 @@ handle_info(_, State) ->
 
 renew(#state{config = #{http := Http, register := Options}, lease = Before} = State) ->
     Call = {register, Before#lease.id, Options, rollcall_client:take_health_report()},
+    SentAt = now_ms(),
     {Delay, Lease} =
         case read(rollcall_http:call(Http, Call)) of
             {ok, Ttl} ->
-                {rollcall_schedule:jitter(Ttl div 3), Before#lease{result = ok}};
+                RenewAt = SentAt + rollcall_schedule:jitter(Ttl div 3),
+                {max(0, RenewAt - now_ms()), Before#lease{result = ok, grant = {Ttl, SentAt + Ttl}}};
             %% Someone has deregistered this id. If a new one is refused too, the usual delay applies.
             {error, <<"left">>, _} when Before#lease.result =:= ok ->
                 {0, #lease{id = new_id()}};
             {error, <<"left">>, _} = Error ->
-                {retry_delay(Http), #lease{id = new_id(), result = Error}};
+                {retry_delay(Http, none), #lease{id = new_id(), result = Error}};
             Error ->
-                {retry_delay(Http), Before#lease{result = Error}}
+                {retry_delay(Http, Before#lease.grant), Before#lease{result = Error}}
         end,
     rollcall_store:put(lease, Lease),
     rollcall_client:notify(lease_changed),
@@ -92,11 +95,17 @@ read({ok, _, Text}) ->
 read(Error) ->
     Error.
 
-retry_delay(Http) ->
+retry_delay(Http, none) ->
+    retry_delay(Http, {0, now_ms()});
+retry_delay(Http, {Ttl, ExpiresAt}) ->
+    Delay = rollcall_schedule:retry_delay(rollcall_root:is_starting()),
     RetryAfter = rollcall_schedule:jitter(rollcall_http:retry_after(Http, register)),
-    max(rollcall_schedule:retry_delay(rollcall_root:is_starting()), RetryAfter).
+    rollcall_schedule:renewal_retry_delay(Delay, RetryAfter, {Ttl, ExpiresAt - now_ms()}).
 
 %% Each start of a node needs an id of its own.
 new_id() ->
     Seed = {node(), self(), make_ref(), os:system_time(), os:getpid()},
     binary_to_list(binary:encode_hex(erlang:md5(term_to_binary(Seed)))).
+
+now_ms() ->
+    erlang:monotonic_time(millisecond).

@@ -5,7 +5,7 @@
 
 -export([new/1, at/3, next/1, take_due/2]).
 -export([planned/2, has_just_planned/2, changed/2, begin_redials/2, redialled/2]).
--export([retry_delay/1, restart_check_delay/0, restart_delay/2, jitter/1]).
+-export([retry_delay/1, renewal_retry_delay/3, restart_check_delay/0, restart_delay/2, jitter/1]).
 -export_type([schedule/0, task/0]).
 
 %% The delay after a failed call, and the maximum pause between consecutive plans.
@@ -90,6 +90,17 @@ redial_in(Delay, Now, Schedule) ->
 -spec retry_delay(IsStarting :: boolean()) -> pos_integer().
 retry_delay(true) -> jitter(?START_RETRY);
 retry_delay(false) -> jitter(?RETRY).
+
+%% The delay after a failed renewal. As in the agent, Retry-After is cut short while that can still save the lease:
+%% without one, a healthy node is removed. The usual `Delay' is too long for a short lease.
+-spec renewal_retry_delay(non_neg_integer(), non_neg_integer(), {Ttl :: integer(), Remaining :: integer()}) ->
+    non_neg_integer().
+renewal_retry_delay(Delay, RetryAfter, {Ttl, Remaining}) when Remaining > Ttl div 3 ->
+    max(min(Delay, Ttl div 6), min(RetryAfter, Ttl div 3));
+renewal_retry_delay(Delay, RetryAfter, {Ttl, Remaining}) when Remaining > 0 ->
+    max(min(Delay, Ttl div 6), RetryAfter);
+renewal_retry_delay(Delay, RetryAfter, _) ->
+    max(Delay, RetryAfter).
 
 %% The pause between the checks whether a member that has left has restarted. It too should have its peers at the start.
 -spec restart_check_delay() -> pos_integer().

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { AnyCodeError } from '../../../../core/common/error.ts'
-import { createLeaseKeeper } from '../../../../agent/plugins/function/lease.ts'
+import { createLeaseKeeper, limitRetryAfter } from '../../../../agent/plugins/function/lease.ts'
 import { createFakeLog } from '../../../support/fakes.ts'
 import { createManualClock } from '../../../support/manual-clock.ts'
 
@@ -62,4 +63,12 @@ test('a long Retry-After is cut short once to save the lease, and a lapsed lease
 test('a failed registration is repeated within 10 s, however long the lease is', async () => {
   const { waits } = await keep(() => Promise.reject(new AnyCodeError('unreachable', 'No route.')), 180_000)
   assert.equal(Math.max(...waits), 10_000)
+})
+
+test('Retry-After delays a renewal as in the Erlang client', () => {
+  const table = readFileSync(new URL('../../../clients/erlang/retry-after.txt', import.meta.url), 'utf8')
+  for (const row of table.match(/^\d.*/gm)) {
+    const [ttlMs, remainingMs, retryAfterMs, honouredMs] = row.split(/ +/).map(Number)
+    assert.equal(limitRetryAfter(retryAfterMs, { ttlMs, remainingMs }).waitMs, honouredMs, row)
+  }
 })
