@@ -21,7 +21,8 @@
     | {register, Id :: string(), true | map(), rollcall_health:report() | none}
     | {deregister, Id :: string()}.
 -type result() :: {ok, Headers :: list(), binary()} | {unchanged, Headers :: list()} | error().
--type error() :: {error, Code :: atom() | binary(), unicode:chardata()}.
+%% rollcall_http_error explains the two kinds.
+-type error() :: {error | outage, Code :: atom() | binary(), unicode:chardata()}.
 
 %% The function responds from its cache within a second.
 -define(TIMEOUT, 5000).
@@ -120,21 +121,23 @@ matches(Pattern, Host) ->
 call(Http, Call) ->
     case rollcall_job:isolate(?CALL_TIMEOUT, fun() -> perform(Http, Call) end) of
         {ok, Result} -> Result;
-        {error, timeout} -> {error, timeout, "The call to the function timed out."};
+        {error, timeout} -> {outage, timeout, "The call to the function timed out."};
         {error, Cause} -> {error, crashed, ["The call to the function crashed (", Cause, ")."]}
     end.
 
-perform(#{table := Table} = Http, Call) ->
+perform(#{server := Server, table := Table} = Http, Call) ->
     Kind = element(1, Call),
     ets:delete(Table, {retry_at, Kind}),
     try send_compressed(Http, Kind, request(Call)) of
+        {200, Headers, Text} ->
+            {ok, Headers, Text};
         {304, Headers, _} when Kind =:= wait ->
             {unchanged, Headers};
         {Status, Headers, _} = Response ->
             [ets:insert(Table, {{retry_at, Kind}, now_ms() + requested_delay(Headers)}) || Status >= 400],
-            result(Response, ets:lookup_element(Table, token, 2))
+            rollcall_http_error:from_response(Response, Server, ets:lookup_element(Table, token, 2))
     catch
-        {failed, Reason} -> {error, <<"unreachable">>, ["Cannot reach the function ", cause(Reason)]};
+        {failed, Reason} -> rollcall_http_error:from_failure(Reason, Server);
         {error, _, _} = Error -> Error
     end.
 
@@ -305,46 +308,6 @@ seconds_until(Date) ->
         %% It is not a date, so the usual delay applies.
         error:_ -> 0
     end.
-
-result({200, Headers, Text}, _) ->
-    {ok, Headers, Text};
-result({Status, Headers, Text}, Token) ->
-    case {proplists:get_value("content-type", Headers), binary:split(Text, [<<" ">>, <<"\n">>])} of
-        %% The function's errors have the form `CODE [function] DETAIL'. The bracket tells them from a proxy's.
-        {"text/plain" ++ _, [Code, <<"[", _/binary>>]} ->
-            {error, Code, excerpt(Text, none)};
-        _ ->
-            {error, <<"http_", (integer_to_binary(Status))/binary>>, foreign_error(Status, excerpt(Text, Token))}
-    end.
-
-foreign_error(429, Text) ->
-    ["The function's platform or a proxy limits the rate of requests (HTTP 429). ", Text];
-foreign_error(Status, Text) when Status >= 500 ->
-    io_lib:format("The function's platform or a proxy reports an error (HTTP ~b). ~ts", [Status, Text]);
-foreign_error(Status, _) ->
-    io_lib:format("The response (HTTP ~b) is not from a rollcall function. Check the url.", [Status]).
-
-%% The beginning of a body, as one printable line. An error page may repeat the request's headers.
-excerpt(Text, none) ->
-    Beginning = binary:part(Text, 0, min(500, byte_size(Text))),
-    string:trim([max(Char, $\s) || <<Char/utf8>> <= Beginning]);
-excerpt(Text, Token) ->
-    excerpt(binary:replace(Text, unicode:characters_to_binary(Token), <<"[token]">>, [global]), none).
-
-cause(timeout) ->
-    "(timeout).";
-cause({tls_alert, {Alert, _}}) ->
-    io_lib:format(
-        "(TLS alert ~s). Its certificate must be valid for the host in the url, and signed by a CA of this "
-        "system or in cacertfile.",
-        [Alert]
-    );
-cause(nxdomain) ->
-    "(nxdomain). Check the host in the url.";
-cause({proxy_refused, Status}) ->
-    io_lib:format("(HTTP ~b from the proxy). Check that the proxy allows CONNECT to the host in the url.", [Status]);
-cause(Why) ->
-    io_lib:format("(~0P). Check the url, and that the function is running.", [Why, 8]).
 
 now_ms() ->
     erlang:monotonic_time(millisecond).

@@ -31,8 +31,10 @@ connect(#{proxy := none, host := Host, port := Port} = Server, Rotation, Timeout
     Socket = require(rollcall_tcp:connect(Host, Port, Rotation, Timeout)),
     secure({gen_tcp, Socket}, Server, Timeout);
 connect(#{proxy := {Host, Port}} = Server, Rotation, Timeout) ->
-    Socket = require(rollcall_tcp:connect(Host, Port, Rotation, Timeout)),
-    tunnel({gen_tcp, Socket}, Server, Timeout).
+    case rollcall_tcp:connect(Host, Port, Rotation, Timeout) of
+        {ok, Socket} -> tunnel({gen_tcp, Socket}, Server, Timeout);
+        {error, Reason} -> throw({failed, {proxy_unreachable, Reason}})
+    end.
 
 tunnel(Socket, #{tls := none}, _) ->
     Socket;

@@ -37,8 +37,8 @@ is_failing(Subject, #report{errors = Errors}) ->
     is_map_key(Subject, Errors).
 
 %% Records an error, and logs it if it is new or has become a warning.
--spec failed(subject(), {error, atom() | binary(), unicode:chardata()}, level(), report()) -> report().
-failed(Subject, {error, Code, Text}, Level, #report{errors = Errors} = Report) ->
+-spec failed(subject(), rollcall_http:error(), level(), report()) -> report().
+failed(Subject, {_, Code, Text}, Level, #report{errors = Errors} = Report) ->
     Message = unicode:characters_to_binary(Text),
     Now = erlang:monotonic_time(millisecond),
     case Errors of
