@@ -37,6 +37,19 @@ it_keeps_at_most_10_reasons_for_disconnects_test() ->
     ?assertEqual(10, length(All)),
     ?assertEqual([{a, 2}, {other, 3}], [{Reason, Count} || #{reason := Reason, count := Count} <- All, Count > 1]).
 
+it_remembers_the_peers_that_dialled_it_until_a_source_responds_test() ->
+    Started = rollcall_view:new(world([b@h])),
+    View = rollcall_view:remember(world([b@h, c@h, guest@h]), says(c@h, stays, Started)),
+    ?assertEqual([<<"b@h">>, <<"c@h">>], redials([], View)),
+    ?assertEqual([<<"b@h">>], redials([], says(c@h, leaves, View))),
+    Failed = plan("source dns failed\npeers b@h\npolicy - yes", [], View),
+    ?assertMatch([{<<"c@h">>, _}], rollcall_view:to_redial(remembered, world([]), Failed)),
+    ?assertEqual([], redials([], plan("source dns complete\npeers\npolicy - yes", [], Failed))).
+
+it_does_not_remember_a_node_that_the_last_plan_did_not_want_test() ->
+    View = plan("source dns complete\npeers\npolicy - yes", [b@h], says(b@h, stays, new())),
+    ?assertEqual([], redials([], rollcall_view:remember(world([b@h]), View))).
+
 new() ->
     rollcall_view:new(world([])).
 
@@ -49,7 +62,7 @@ says(Node, Intent, View) ->
     rollcall_view:announced({Node, Intent, self()}, world([Node]), View).
 
 redials(Connected, View) ->
-    [Name || {Name, _} <- rollcall_view:to_redial(world(Connected), View)].
+    [Name || {Name, _} <- rollcall_view:to_redial(all, world(Connected), View)].
 
 world(Nodes) ->
     #{self => a@h, connected => Nodes, visible => Nodes, now => 0}.

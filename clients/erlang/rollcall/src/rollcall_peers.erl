@@ -1,16 +1,19 @@
 %% @private The peers of the last plan, and what follows from them: the redials, `formed' and `joined'.
 -module(rollcall_peers).
 
--export([new/0, update/4, add/2, is_known/2, listed/1, to_redial/3, missing/4, expected/4]).
+-export([new/1, update/4, add/2, remember/2, remembered/1, is_known/2, listed/1, to_redial/3, missing/4, expected/4]).
 -export([is_formed/3, is_last/3, check_join/3]).
 -export_type([peers/0]).
 
 -record(peers, {
     listed = [] :: [binary()],
+    %% Those of `listed' that no plan has named. They connected while this node had no plan, or every source failed.
+    remembered = [] :: [binary()],
     min_peers = none :: non_neg_integer() | none | unknown,
     reconnect = false :: boolean(),
     was_formed = false :: boolean(),
-    has_failed_source = false :: boolean(),
+    %% The distinct outcomes of the sources.
+    outcomes = [] :: [binary()],
     %% The connections that the plan has judged.
     judged = [] :: [binary()]
 }).
@@ -18,16 +21,21 @@
 -type intents() :: rollcall_intents:intents().
 -type absences() :: rollcall_absence:absences().
 
--spec new() -> peers().
-new() ->
-    #peers{}.
+%% Peers may dial a node before its client has started. Until the first plan, the default policy applies.
+-spec new([node()]) -> peers().
+new(Connected) ->
+    remember(Connected, #peers{reconnect = true}).
 
 %% `Judged' has the connections in the plan's request, and `Connected' the current ones.
 -spec update(map(), [binary()], [node()], peers()) -> peers().
 update(#{formed := Formed, sources := Sources} = Plan, Judged, Connected, Before) ->
-    Peers = read(Plan, Connected, Before),
-    HasFailed = lists:member(<<"failed">>, maps:values(Sources)),
-    Peers#peers{was_formed = Formed, has_failed_source = HasFailed, judged = Judged}.
+    Outcomes = lists:usort(maps:values(Sources)),
+    Read = read(Plan, Connected, Before),
+    Peers = Read#peers{was_formed = Formed, outcomes = Outcomes, judged = Judged},
+    case Outcomes of
+        [<<"failed">>] -> remember_names(Before#peers.remembered, Peers);
+        _ -> Peers
+    end.
 
 read(#{peers := Listed, policy := {MinPeers, Reconnect}}, _, _) ->
     #peers{listed = Listed, min_peers = MinPeers, reconnect = Reconnect};
@@ -42,6 +50,19 @@ read(#{connect := Connect, state := State}, Connected, #peers{listed = Before}) 
 -spec add([node()], peers()) -> peers().
 add(Nodes, #peers{listed = Listed} = Peers) ->
     Peers#peers{listed = Listed ++ (names(Nodes) -- Listed)}.
+
+%% Adds peers until a source responds, except those that a plan has seen connected and did not want.
+-spec remember([node()], peers()) -> peers().
+remember(Nodes, #peers{outcomes = [<<"failed">>]} = Peers) -> remember_names(names(Nodes), Peers);
+remember(Nodes, #peers{judged = Judged} = Peers) -> remember_names(names(Nodes) -- Judged, Peers).
+
+remember_names(Names, #peers{listed = Listed, remembered = Remembered} = Peers) ->
+    New = Names -- Listed,
+    Peers#peers{listed = Listed ++ New, remembered = Remembered ++ New}.
+
+-spec remembered(peers()) -> [binary()].
+remembered(#peers{remembered = Remembered}) ->
+    Remembered.
 
 %% Whether the function has not forgotten a node. A member that has left is in its state, but not among the peers.
 -spec is_known(node(), binary() | none) -> boolean().
@@ -98,9 +119,9 @@ is_formed(Connected, #peers{min_peers = MinPeers, was_formed = WasFormed, judged
 
 %% Whether this node lacks only retired peers. It is then formed, as it will be when the function has forgotten them.
 -spec is_last(peers(), intents(), absences()) -> boolean().
-is_last(#peers{min_peers = none, has_failed_source = false} = Peers, Intents, Absences) ->
+is_last(#peers{min_peers = none, outcomes = Outcomes} = Peers, Intents, Absences) ->
     Retired = rollcall_absence:retired(Absences),
-    Retired =/= [] andalso staying(Peers, Intents) -- Retired =:= [];
+    Retired =/= [] andalso not lists:member(<<"failed">>, Outcomes) andalso staying(Peers, Intents) -- Retired =:= [];
 is_last(_, _, _) ->
     false.
 

@@ -5,10 +5,10 @@
 -module(rollcall_view).
 
 -export([new/1, resume/2, plan_request/2, planned/4, plan_failed/3, unchecked/3, checked/4]).
--export([connected/2, disconnected/3, announced/3, stopping/2, restarted/2]).
--export([to_dial/3, to_redial/2, dial_succeeded/2, dial_failed/4]).
+-export([connected/2, disconnected/3, announced/3, stopping/2, restarted/2, remember/2]).
+-export([to_dial/3, to_redial/3, dial_succeeded/2, dial_failed/4]).
 -export([count_peers/2, confirm_formed/1, left/1, check_join/2]).
--export([listed/1, members/1, outcomes/1, is_formed/1, is_peer/2, is_missing/3, has_gone/3]).
+-export([listed/1, members/1, outcomes/1, is_formed/1, is_uninformed/1, is_peer/2, is_missing/3, has_gone/3]).
 -export([missing/2, absent_leavers/2, health_report/2, status/1]).
 -export_type([view/0, world/0]).
 
@@ -35,8 +35,8 @@
 -opaque view() :: #view{}.
 
 -spec new(world()) -> view().
-new(#{connected := Connected}) ->
-    #view{peers = rollcall_peers:new(), absences = rollcall_absence:new(Connected)}.
+new(#{connected := Connected, visible := Visible}) ->
+    #view{peers = rollcall_peers:new(Visible), absences = rollcall_absence:new(Connected)}.
 
 %% Continues after a restart of the client. A peer that has connected meanwhile could not announce that it stays.
 -spec resume(world(), view()) -> view().
@@ -117,6 +117,13 @@ restarted({Node, Notice}, #view{intents = Intents, peers = Peers} = View) when m
 restarted(_, View) ->
     View.
 
+%% Makes peers of the connected nodes that have a client or an agent, for a node that no plan tells of them. Otherwise
+%% two nodes that restart in turn during an outage would each wait for the other's dial.
+-spec remember(world(), view()) -> view().
+remember(#{connected := Connected}, #view{intents = Intents, peers = Peers} = View) ->
+    Members = [Node || Node <- Connected, maps:get(Node, Intents, none) =:= stays],
+    View#view{peers = rollcall_peers:remember(Members, Peers)}.
+
 %% Dials
 
 %% Turns a dial of a plan into its node.
@@ -140,10 +147,14 @@ to_dial(Node, Reason, #{now := Now}, #view{intents = Intents, ended = Ended} = V
         false -> {{ok, Node}, View#view{intents = Intents#{Node => stays}}}
     end.
 
-%% The dials to make without a plan.
--spec to_redial(world(), view()) -> [{Name :: binary(), Reason :: binary()}].
-to_redial(#{connected := Connected}, #view{peers = Peers, intents = Intents}) ->
-    [{Name, <<"lost">>} || Name <- rollcall_peers:to_redial(Connected, Peers, Intents)].
+%% The dials that no plan will name: `all' while there is none, and otherwise those of the `remembered' peers.
+-spec to_redial(all | remembered, world(), view()) -> [{Name :: binary(), Reason :: binary()}].
+to_redial(Which, #{connected := Connected}, #view{peers = Peers, intents = Intents}) ->
+    [
+        {Name, <<"lost">>}
+     || Name <- rollcall_peers:to_redial(Connected, Peers, Intents),
+        Which =:= all orelse lists:member(Name, rollcall_peers:remembered(Peers))
+    ].
 
 -spec dial_succeeded(node(), view()) -> view().
 dial_succeeded(Node, #view{ended = Ended} = View) ->
@@ -195,6 +206,11 @@ outcomes(#view{sources = Sources}) ->
 -spec is_formed(view()) -> boolean().
 is_formed(#view{is_formed = IsFormed}) ->
     IsFormed.
+
+%% Whether there has been no plan yet, or every source has failed in the last one.
+-spec is_uninformed(view()) -> boolean().
+is_uninformed(#view{state = State} = View) ->
+    State =:= none orelse outcomes(View) =:= [<<"failed">>].
 
 %% A guest, such as a remote shell, is in no plan and announces no intent.
 -spec is_peer(node(), view()) -> boolean().
