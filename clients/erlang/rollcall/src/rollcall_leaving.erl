@@ -1,7 +1,7 @@
 %% @private Decides when this node leaves the cluster again, and when it removes another. rollcall_mesh does both.
 -module(rollcall_leaving).
 
--export([new/0, reason/1, leave/3, rejoin/1, again/3]).
+-export([new/0, reason/1, leave/3, rejoin/1, reconnected/2, acknowledged/1, again/3]).
 -export([evictions/3, was_evicted/2, is_unwanted/2]).
 -export_type([leaving/0, reason/0]).
 
@@ -13,7 +13,14 @@
 
 %% With `omitted' the sources no longer list this node, and with `asked' its user wanted it to leave.
 -type reason() :: omitted | asked.
--record(left, {reason :: reason(), since :: integer(), last_at :: integer()}).
+-record(left, {
+    reason :: reason(),
+    since :: integer(),
+    last_at :: integer(),
+    %% The first connection that no plan has judged, and whether a peer has acknowledged the leave notice since.
+    reconnected_at = none :: integer() | none,
+    is_acked = false :: boolean()
+}).
 -record(leaving, {
     phase = member :: member | #left{},
     %% The nodes that the last plan disconnects, with the reasons.
@@ -41,22 +48,41 @@ leave(Reason, _, #leaving{phase = Left} = Leaving) ->
 rejoin(Leaving) ->
     Leaving#leaving{phase = member}.
 
-%% Whether a node that has left disconnects again. A peer that has just acknowledged the notice will not reconnect soon.
+-spec reconnected(Now :: integer(), leaving()) -> leaving().
+reconnected(Now, #leaving{phase = #left{reconnected_at = none} = Left} = Leaving) ->
+    Leaving#leaving{phase = Left#left{reconnected_at = Now}};
+reconnected(_, Leaving) ->
+    Leaving.
+
+%% A peer that has just acknowledged the leave notice will not reconnect soon.
+-spec acknowledged(leaving()) -> leaving().
+acknowledged(#leaving{phase = member} = Leaving) -> Leaving;
+acknowledged(#leaving{phase = Left} = Leaving) -> Leaving#leaving{phase = Left#left{is_acked = true}}.
+
+%% Whether a node that has left disconnects again, given the plan that says so, or `asked' after `rollcall:leave/0'.
+%%
+%% A peer that dials it may know that a source lists it again. Leaving while `global' connects it to the others can cost
+%% them their connections too. So only a plan that was requested after that dial counts.
 %%
 %% After ?LEAVING, the peers' sources may really list this node. It then leaves only if all its own sources are
 %% complete, and with backoff.
--spec again(#{is_acked := boolean(), is_complete := boolean()}, rollcall_view:world(), leaving()) ->
+-spec again(asked | #{requested_at := integer(), is_complete := boolean()}, rollcall_view:world(), leaving()) ->
     {leave | stay, leaving()}.
 again(_, _, #leaving{phase = member} = Leaving) ->
     {stay, Leaving};
-again(#{is_acked := IsAcked, is_complete := IsComplete}, #{now := Now, visible := Visible}, Leaving) ->
-    #left{reason = Reason, since = Since, last_at = LastAt} = Left = Leaving#leaving.phase,
-    IsSure = Reason =:= asked orelse IsComplete,
+again(#{requested_at := RequestedAt}, _, #leaving{phase = #left{reconnected_at = At}} = Leaving) when
+    At =/= none, RequestedAt < At
+->
+    {stay, Leaving};
+again(Plan, #{now := Now, visible := Visible}, #leaving{phase = Left} = Leaving) ->
+    #left{since = Since, last_at = LastAt, is_acked = IsAcked} = Left,
+    IsSure = Plan =:= asked orelse maps:get(is_complete, Plan),
     IsBackoffOver = IsAcked orelse Now - LastAt >= LastAt - Since,
     IsTime = Now - Since < ?LEAVING orelse (IsSure andalso IsBackoffOver),
+    Judged = Left#left{reconnected_at = none, is_acked = false},
     case IsTime andalso (IsAcked orelse Visible =/= []) of
-        true -> {leave, Leaving#leaving{phase = Left#left{last_at = Now}}};
-        false -> {stay, Leaving}
+        true -> {leave, Leaving#leaving{phase = Judged#left{last_at = Now}}};
+        false -> {stay, Leaving#leaving{phase = Judged}}
     end.
 
 %% Records the disconnects of a plan, and returns those that are due.

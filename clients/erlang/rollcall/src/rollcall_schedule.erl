@@ -4,7 +4,7 @@
 -module(rollcall_schedule).
 
 -export([new/1, at/3, next/1, take_due/2]).
--export([planned/2, has_just_planned/2, changed/2, begin_redials/2, redialled/2]).
+-export([planned/2, planned_at/1, has_just_planned/2, changed/2, begin_redials/2, redialled/2]).
 -export([retry_delay/1, renewal_retry_delay/3, restart_check_delay/0, restart_delay/2, jitter/1]).
 -export_type([schedule/0, task/0]).
 
@@ -25,7 +25,7 @@
 -define(MAX_RESTART, 3000).
 -define(STABLE, 10000).
 
--type task() :: plan | members_changed | redial | restart_check | health | leave_again.
+-type task() :: plan | members_changed | redial | restart_check | health.
 -record(schedule, {
     deadlines = #{} :: #{task() => integer()},
     planned_at :: integer(),
@@ -58,6 +58,10 @@ take_due(Now, #schedule{deadlines = Deadlines} = Schedule) ->
 -spec planned(Now :: integer(), schedule()) -> schedule().
 planned(Now, Schedule) ->
     Schedule#schedule{planned_at = Now}.
+
+-spec planned_at(schedule()) -> integer().
+planned_at(#schedule{planned_at = PlannedAt}) ->
+    PlannedAt.
 
 %% Whether a node that is busy joining should put off its next plan.
 -spec has_just_planned(Now :: integer(), schedule()) -> boolean().

@@ -176,16 +176,18 @@ for (const otp of releases) {
       })
     })
 
-    it('leaves again as soon as a node that connects it has heard that it leaves', async (t) => {
+    it('waits for a new plan when a peer reconnects it, and leaves again only if that says so', async (t) => {
       const { plans, client: options, when } = await servePlans(t)
       const [first, second] = await Promise.all([start(t, FIRST), start(t, SECOND)])
       for (const peer of [first, second]) await startClient(peer, options)
       plans.set(SECOND, 'leave\n')
       await until('the node to leave', async () => (await statusOf(second, 'left')) === 'true')
-      // Without a response from the function, only the leave notice of the other node is left.
       plans.set(SECOND, 'silence')
       await when('a request without an answer', SECOND, () => true)
       await first.evaluate(`net_kernel:connect_node('${SECOND}')`)
+      await until('a timeout', async () => /timeout/.test(await statusOf(second, 'troubles')))
+      assert.equal(await second.evaluate('nodes()'), `['${FIRST}']`)
+      plans.set(SECOND, 'leave\n')
       await until('the node to leave again', async () => (await second.evaluate('nodes()')) === '[]')
     })
   })
