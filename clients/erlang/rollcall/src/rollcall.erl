@@ -32,7 +32,9 @@
     on_event => fun(([atom()], map(), map()) -> term())
 }.
 -type status() :: #{
-    %% For readiness: the node has had its peers with `global' synced, or no other was running, and it has not left.
+    %% For readiness probes: the node has joined, or discovery has been down for 30 s. Only `leave/0' clears it.
+    ready := boolean(),
+    %% The node has had its peers with `global' synced, or no other was running, and it has not left.
     joined := boolean(),
     %% Every source has responded, and enough members are connected.
     formed := boolean(),

@@ -2,7 +2,7 @@
 -module(rollcall_peers).
 
 -export([new/1, update/4, add/2, remember/2, remembered/1, is_known/2, listed/1, to_redial/3, missing/4, expected/4]).
--export([is_formed/3, is_last/3, check_join/3]).
+-export([is_formed/3, is_last/3, check_join/3, is_kept_out/3]).
 -export_type([peers/0]).
 
 -record(peers, {
@@ -141,6 +141,13 @@ check_join(Connected, #peers{listed = Listed}, Absences) ->
         Refusing when Refusing =< length(Connected) -> joined;
         Refusing -> {unjoined, io_lib:format("~b running nodes could not be connected", [Refusing])}
     end.
+
+%% Whether a running peer cannot be connected, as with a wrong cookie or a held join, or `minPeers' is not met.
+-spec is_kept_out([node()], peers(), absences()) -> boolean().
+is_kept_out(Connected, #peers{listed = Listed, min_peers = MinPeers}, Absences) ->
+    Absent = Listed -- names(Connected),
+    LacksPeers = is_integer(MinPeers) andalso length(Listed) - length(Absent) < MinPeers,
+    LacksPeers orelse lists:any(fun(Name) -> rollcall_absence:is_refusing(Name, Absences) end, Absent).
 
 staying(#peers{listed = Listed}, Intents) ->
     Listed -- names([Node || {Node, _} <- rollcall_intents:leavers(Intents)]).

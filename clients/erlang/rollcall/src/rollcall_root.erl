@@ -48,6 +48,7 @@ start_link(Options) ->
 
 -spec leave() -> ok.
 leave() ->
+    rollcall_readiness:set_ready(false),
     case {whereis(?MODULE), nodes()} of
         %% In development there is no client, and nothing to leave.
         {undefined, []} -> ok;

@@ -25,7 +25,7 @@
 -define(MAX_RESTART, 3000).
 -define(STABLE, 10000).
 
--type task() :: plan | members_changed | redial | restart_check | health.
+-type task() :: plan | members_changed | redial | restart_check | health | readiness.
 -record(schedule, {
     deadlines = #{} :: #{task() => integer()},
     planned_at :: integer(),

@@ -5,9 +5,9 @@
 -module(rollcall_view).
 
 -export([new/1, resume/2, plan_request/2, planned/4, plan_failed/3, unchecked/3, checked/4]).
--export([connected/2, disconnected/3, announced/3, stopping/2, restarted/2, remember/2]).
+-export([connected/2, disconnected/3, announced/3, stopping/2, restarted/2, remember/2, add_peers/2]).
 -export([to_dial/3, to_redial/3, dial_succeeded/2, dial_failed/4]).
--export([count_peers/2, confirm_formed/1, left/1, check_join/2]).
+-export([count_peers/2, confirm_formed/1, left/1, check_join/2, is_kept_out/2]).
 -export([listed/1, members/1, outcomes/1, is_formed/1, is_uninformed/1, is_peer/2, is_missing/3, has_gone/3]).
 -export([missing/2, absent_leavers/2, health_report/2, status/1]).
 -export_type([view/0, world/0]).
@@ -120,9 +120,12 @@ restarted(_, View) ->
 %% Makes peers of the connected nodes that have a client or an agent, for a node that no plan tells of them. Otherwise
 %% two nodes that restart in turn during an outage would each wait for the other's dial.
 -spec remember(world(), view()) -> view().
-remember(#{connected := Connected}, #view{intents = Intents, peers = Peers} = View) ->
-    Members = [Node || Node <- Connected, maps:get(Node, Intents, none) =:= stays],
-    View#view{peers = rollcall_peers:remember(Members, Peers)}.
+remember(#{connected := Connected}, #view{intents = Intents} = View) ->
+    add_peers([Node || Node <- Connected, maps:get(Node, Intents, none) =:= stays], View).
+
+-spec add_peers([node()], view()) -> view().
+add_peers(Nodes, #view{peers = Peers} = View) ->
+    View#view{peers = rollcall_peers:remember(Nodes, Peers)}.
 
 %% Dials
 
@@ -186,6 +189,10 @@ left(View) ->
 -spec check_join([node()], view()) -> joined | {unjoined, iodata()}.
 check_join(Nodes, #view{peers = Peers, absences = Absences}) ->
     rollcall_peers:check_join(Nodes, Peers, Absences).
+
+-spec is_kept_out(world(), view()) -> boolean().
+is_kept_out(#{connected := Connected}, #view{peers = Peers, absences = Absences}) ->
+    rollcall_peers:is_kept_out(Connected, Peers, Absences).
 
 %% Queries
 

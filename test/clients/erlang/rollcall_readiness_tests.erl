@@ -1,0 +1,39 @@
+-module(rollcall_readiness_tests).
+-include_lib("eunit/include/eunit.hrl").
+
+-define(WORLD, #{self => a@h, connected => [], visible => [], now => 30000}).
+-define(DOWN, [{0, plan, outage}]).
+
+it_takes_30_s_of_an_outage_and_no_other_error_test_() ->
+    Table = [
+        {unready, []},
+        {ready, ?DOWN},
+        {ready, [{0, plan, outage}, {29000, plan, outage}]},
+        {ready, [{0, plan, ok}, {0, register, outage}]},
+        {{wait, 1}, [{1, plan, outage}]},
+        {{wait, 20}, [{0, plan, outage}, {10, plan, ok}, {20, plan, outage}]},
+        {{wait, 20}, [{0, plan, error}, {20, plan, outage}]},
+        {unready, [{0, plan, error}]},
+        {unready, [{0, plan, outage}, {0, register, error}]}
+    ],
+    [?_assertEqual(Expected, verdict(Calls, rollcall_view:new(?WORLD))) || {Expected, Calls} <- Table].
+
+a_peer_that_refuses_a_held_join_or_min_peers_keeps_it_unready_test_() ->
+    [
+        ?_assertEqual(ready, verdict(?DOWN, view("-", stopped, not_registered))),
+        ?_assertEqual(ready, verdict(?DOWN, view("0", unknown, epmd_unreachable))),
+        ?_assertEqual(unready, verdict(?DOWN, view("-", running, cookie_rejected))),
+        ?_assertEqual(unready, verdict(?DOWN, view("-", running, pair_apart))),
+        ?_assertEqual(unready, verdict(?DOWN, view("1", stopped, not_registered)))
+    ].
+
+verdict(Calls, View) ->
+    Record = fun({At, Call, Outcome}, Before) -> rollcall_readiness:record(Call, Outcome, At, Before) end,
+    rollcall_readiness:verdict(?WORLD, View, lists:foldl(Record, rollcall_readiness:new(), Calls)).
+
+%% The view after a plan, and a failed dial of its one peer.
+view(MinPeers, Reach, Cause) ->
+    {ok, Plan} = rollcall_text:plan(list_to_binary(["peers b@h\npolicy ", MinPeers, " yes\nrecheck 1\nstate {}\n"])),
+    Planned = rollcall_view:planned(#{connected => []}, Plan, ?WORLD, rollcall_view:new(?WORLD)),
+    {_, View} = rollcall_view:dial_failed(b@h, {failed, Reach, Cause, {error, Cause, ""}}, ?WORLD, Planned),
+    View.
