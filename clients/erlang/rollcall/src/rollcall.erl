@@ -23,6 +23,8 @@
     register => boolean() | registration(),
     %% How long `start_link/1' waits for the node to join, in ms. The default is 5000, and 0 does not wait.
     join_timeout => non_neg_integer(),
+    %% Whether this node checks that all members can reach each other before it dials. The default is `true'.
+    join_check => boolean(),
     %% A PEM file with the CA certificates that sign the function's certificate. The default is the
     %% system's CAs.
     cacertfile => text(),

@@ -22,15 +22,14 @@ emit(Event, Measurements, Metadata) ->
     Pid = whereis(?MODULE),
     case is_pid(Pid) andalso process_info(Pid, message_queue_len) of
         {_, Length} when Length < ?MAX_QUEUE -> gen_server:cast(Pid, {[rollcall | Event], Measurements, Metadata});
-        {_, _} -> log_drop(rollcall_store:get(has_dropped_events, false));
+        {_, _} -> log_drop(rollcall_store:is_first(dropped_event));
         _NoHandler -> ok
     end.
 
 log_drop(true) ->
-    ok;
+    ?LOG_WARNING("rollcall: on_event is ~b events behind, so events are dropped. Check why it hangs", [?MAX_QUEUE]);
 log_drop(false) ->
-    ?LOG_WARNING("rollcall: on_event is ~b events behind, so events are dropped. Check why it hangs", [?MAX_QUEUE]),
-    rollcall_store:put(has_dropped_events, true).
+    ok.
 
 %% Waits until the handler has had all events so far, or has ended.
 -spec flush() -> ok.

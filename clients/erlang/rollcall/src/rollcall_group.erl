@@ -29,12 +29,12 @@
 own() ->
     #{contact => node(), members => [node() | nodes()], channel => none, relay => {?MODULE, relay}}.
 
-%% Opens the group of a node, until the caller is killed. With `unchecked', a dial needs no check or cannot have one.
+%% Opens the group of a node, until the caller is killed. With `unchecked', a dial cannot have its check.
 %%
 %% A node logs each wrong cookie. So if it has refused the alias before, pass the creation from that result: it is not
 %% asked again until it has restarted.
 -spec open(node(), integer() | none) ->
-    {ok, group()} | unchecked | {refused, integer()} | rollcall_handshake:failure().
+    {ok, group()} | not_needed | {unchecked, Reason :: string()} | {refused, integer()} | rollcall_handshake:failure().
 open(Node, Refused) ->
     case rollcall_handshake:greet(Node, "call") of
         {ok, #{creation := Creation} = Greeting} ->
@@ -45,9 +45,9 @@ open(Node, Refused) ->
             end;
         %% The peer may treat a real dial differently. If that fails too, it does no harm.
         {failed, {Step, _}} when Step =:= tls; Step =:= handshake ->
-            unchecked;
+            {unchecked, "the handshake of the hidden connection failed"};
         {failed, refused} ->
-            unchecked;
+            {unchecked, "the peer refuses the hidden connection"};
         Failure ->
             Failure
     end.
@@ -58,13 +58,13 @@ describe(Node, Channel) ->
         [{ok, Peers}, Waiting, {ok, Environment}, {ok, PublishType}] ->
             Group = #{contact => Node, members => [Node | Peers], channel => Channel},
             case {is_full_mesh([Environment, PublishType]), Waiting} of
-                {false, _} -> unchecked;
+                {false, _} -> not_needed;
                 {true, {ok, IsWaiting}} -> close_stale(Group#{relay => {?MODULE, relay}, is_waiting => IsWaiting});
                 {true, {error, _}} -> close_stale(Group#{relay => {erpc, call}, is_waiting => false})
             end;
         %% For example, a JavaScript node.
         _ ->
-            unchecked
+            {unchecked, "calls over the hidden connection failed"}
     end.
 
 %% A machine that was suspended still has the connections that its peers have given up. If it notices that only after

@@ -11,6 +11,7 @@
     token => none,
     register => false,
     join_timeout => ?JOIN_TIMEOUT,
+    join_check => true,
     cacertfile => none,
     proxy => none,
     on_event => none
@@ -74,6 +75,8 @@ value(url, Value) ->
     url(text(Value));
 value(join_timeout, Value) ->
     integer(Value, 0, 1 bsl 32 - 1);
+value(join_check, Value) ->
+    boolean(Value);
 value(register, Value) ->
     case to_text(Value) of
         {ok, _} -> boolean(Value);
@@ -167,6 +170,7 @@ to_text(Value) ->
 form(url) -> "a URL like https://discovery.example.com, without credentials or a query";
 form(token) -> "a string, or a function that returns one";
 form(join_timeout) -> "an integer of milliseconds, or 0 not to wait";
+form(join_check) -> "true or false";
 form(register) -> "true, false or a map or keyword list with ttl (milliseconds) and meta (labels)";
 form(proxy) -> "{{host, port}, hosts_without_proxy}";
 form(on_event) -> "a function with three arguments";

@@ -3,9 +3,9 @@
 %% Each key has one writer. Any process can read it, also while the writer is busy or down.
 -module(rollcall_store).
 
--export([open/0, put/2, get/2]).
+-export([open/0, put/2, get/2, is_first/1]).
 
--type key() :: client | lease | is_starting | crashes | has_dropped_events.
+-type key() :: client | lease | is_starting | crashes.
 
 -spec open() -> ok.
 open() ->
@@ -25,3 +25,8 @@ get(Key, Default) ->
     catch
         error:badarg -> Default
     end.
+
+%% Returns `true' only once, for a warning that is not to be repeated.
+-spec is_first(dropped_event | unchecked_join) -> boolean().
+is_first(Occurrence) ->
+    ets:insert_new(?MODULE, {Occurrence}).
