@@ -6,7 +6,7 @@
 %% emits no `nodeup'. The protocol: https://www.erlang.org/doc/apps/erts/erl_dist_protocol.html
 -module(rollcall_handshake).
 
--export([is_supported/1, is_alias/1, probe/1, probe_port/2, reach/2, greet/2, authenticate/1]).
+-export([is_supported/1, is_alias/1, is_calling/1, probe/1, probe_port/2, reach/2, greet/2, authenticate/1]).
 -export_type([failure/0, greeting/0, reach/0]).
 
 %% What a host says about its node. A silent host may be off, or a firewall may hide a running node.
@@ -53,6 +53,12 @@ carrier() ->
 -spec is_alias(node()) -> boolean().
 is_alias(Node) ->
     lists:prefix(?PREFIX, atom_to_list(Node)).
+
+%% Whether a node has a hidden connection to this one, for the calls of its check.
+-spec is_calling(node()) -> boolean().
+is_calling(Node) ->
+    Hidden = [atom_to_binary(Each) || Each <- nodes(hidden)],
+    lists:member(atom_to_binary(Node), [Name || <<?PREFIX "call", _Number, $-, Name/binary>> <- Hidden]).
 
 %% Checks that this node can reach another. A probe that cannot be made passes. Clients on other nodes call this.
 -spec probe(node()) -> ok | failure().
