@@ -58,6 +58,11 @@ export function environmentOf(release: string): NodeJS.ProcessEnv {
   return { ...process.env, PATH: `${path}${delimiter}${process.env.PATH}` }
 }
 
+/** Where Dialyzer's PLT of a release is kept, because it takes a minute to build. */
+export function pltOf(release: string): string {
+  return join(FOLDER, release, 'dialyzer.plt')
+}
+
 function pathOf(release: string): string {
   return join(FOLDER, release, 'path')
 }

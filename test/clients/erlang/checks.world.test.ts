@@ -5,7 +5,7 @@ import { globSync, readdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { type CompiledClient, compile, compileClient, SOURCES } from '../../peers/erlang/client/erlang-client.ts'
-import { environmentOf, missingReleases, releases } from '../../support/otp.ts'
+import { environmentOf, missingReleases, pltOf, releases } from '../../support/otp.ts'
 
 const TESTS = globSync(join(import.meta.dirname, '*_tests.erl'))
 // The modules of 0.4.0 were written without Dialyzer and erlfmt.
@@ -41,8 +41,10 @@ for (const otp of releases) {
     if (otp === DIALYZER_OTP) {
       it('passes Dialyzer', () => {
         // xref finds the unknown functions, so the PLT needs only the applications that these modules call most.
-        const warnings = `Plt = "${join(client.directory, 'otp.plt')}",
-          dialyzer:run([{analysis_type, plt_build}, {apps, [erts, kernel, stdlib]}, {output_plt, Plt}]),
+        const warnings = `Plt = "${pltOf(otp)}",
+          ok = filelib:ensure_dir(Plt),
+          element(1, dialyzer:plt_info(Plt)) =:= ok orelse
+            dialyzer:run([{analysis_type, plt_build}, {apps, [erts, kernel, stdlib]}, {output_plt, Plt}]),
           All = dialyzer:run([{init_plt, Plt}, {files, ["${client.directory}"]}, {warnings, [no_unknown]}]),
           IsChecked = fun({_, {File, _}, _}) -> not lists:member(filename:basename(File), ${JSON.stringify(EXEMPT)}) end,
           [dialyzer:format_warning(Warning) || Warning <- All, IsChecked(Warning)]`

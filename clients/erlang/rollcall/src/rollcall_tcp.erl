@@ -19,9 +19,8 @@ connect(Host, Port, Rotation, Timeout) ->
     Owner = self(),
     Open = fun(Address) -> open(Address, Port, Timeout, Owner) end,
     OpenFamily = fun(Family) ->
-        case inet:getaddrs(Host, Family, ?LOOKUP_TIMEOUT) of
+        case look_up(Host, Family) of
             {ok, Addresses} -> first(Open, rotate(Rotation, Addresses));
-            {error, timeout} -> {error, lookup_timeout};
             Error -> Error
         end
     end,
@@ -29,6 +28,10 @@ connect(Host, Port, Rotation, Timeout) ->
         {ok, Address} -> Open(Address);
         {error, _} -> first(OpenFamily, rotate(Rotation, [inet6, inet]))
     end.
+
+%% The native resolver ignores the timeout of `inet:getaddrs/3'.
+look_up(Host, Family) ->
+    rollcall_job:within(?LOOKUP_TIMEOUT, fun() -> inet:getaddrs(Host, Family) end, {error, lookup_timeout}).
 
 open(Address, Port, Timeout, Owner) ->
     case gen_tcp:connect(Address, Port, [binary, {active, false}, {nodelay, true}], Timeout) of
