@@ -12,6 +12,8 @@ export interface Settings {
   /** Further sources. They are behind the discovery function, if there is one. */
   readonly sources?: readonly object[]
   readonly policy?: object
+  /** Where the nodes call the discovery function, if not at its address. */
+  readonly url?: string
   /** How long a node's start may wait for its peers, in seconds. A busy machine can exceed the default. */
   readonly startLimitS?: number
 }
@@ -47,7 +49,7 @@ export interface Setup {
   deploy(site: Site, settings: Settings): Deployment
 }
 
-const FUNCTION_URL = `http://${addressOf(ROLLCALL_HOST)}:8787`
+export const FUNCTION_URL = `http://${addressOf(ROLLCALL_HOST)}:8787`
 export const MEMBERS_URL = `${FUNCTION_URL}/v1/topologies/web/members`
 const LISTEN = '127.0.0.1:8788'
 const BOOT = `boot@${addressOf(ROLLCALL_HOST)}`
@@ -59,9 +61,9 @@ const client: Setup = {
   name: 'function',
   isCentral: false,
   deploy(site, settings) {
-    const { registry, startLimitS } = settings
+    const { registry, startLimitS, url = FUNCTION_URL } = settings
     const limit = startLimitS ? `, join_timeout => ${startLimitS * 1_000}` : ''
-    const options = `#{url => "${FUNCTION_URL}", topology => "web", register => ${registry !== undefined}${limit}}`
+    const options = `#{url => "${url}", topology => "web", register => ${registry !== undefined}${limit}}`
     async function statusHas({ evaluate }: Peer, ...patterns: RegExp[]): Promise<Report> {
       const text = await evaluate('rollcall:status()')
       return { text, isGood: patterns.every((pattern) => pattern.test(text)) }
@@ -71,7 +73,7 @@ const client: Setup = {
       start: () => startFunction(site, settings),
       verdict: (node) => statusHas(node, /formed => true/, /troubles => #{}/),
       health: () => healthAt(site),
-      readiness: (node) => statusHas(node, /joined => true/),
+      readiness: (node) => statusHas(node, /ready => true/),
     }
   },
 }
@@ -164,9 +166,9 @@ function topologyOf({ registry, sources = [], policy }: Settings): object {
   return { sources: [registry ? { registry } : DNS, ...sources], policy, hosts: HOSTS }
 }
 
-function throughFunction({ registry, policy }: Settings): object {
+function throughFunction({ registry, policy, url = FUNCTION_URL }: Settings): object {
   return {
-    sources: [{ function: { url: FUNCTION_URL, register: registry && (registry.ttl ? registry : true) } }],
+    sources: [{ function: { url, register: registry && (registry.ttl ? registry : true) } }],
     policy,
     hosts: HOSTS,
   }

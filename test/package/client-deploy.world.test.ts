@@ -1,8 +1,10 @@
 // Elixir releases with the packed Erlang client go through a cold start and a rolling deploy, against the packed
 // discovery function on each host. The assertions are about what the application sees, and the function's health must
-// agree with it at the end.
+// agree with it at the end. Behind the Worker, they also go through crashes of the client and faults of the function.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
+import { once } from 'node:events'
+import { connect, createServer, type Socket } from 'node:net'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
@@ -11,6 +13,7 @@ import { CLIENT_APP, printed, stateOf } from '../peers/elixir/client-app.ts'
 import { type BuiltRelease, buildRelease, ELIXIR_OTP, type RunningRelease } from '../peers/elixir/releases.ts'
 import { PATIENT_S } from '../peers/erlang/boot/boot-lab.ts'
 import { startEpmd } from '../peers/erlang/erlang.ts'
+import { freePort } from '../support/free-ports.ts'
 import { missingReleases } from '../support/otp.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { isFull } from '../support/suites.ts'
@@ -46,13 +49,56 @@ describe('a rolling deploy with the Erlang client keeps one singleton, all conne
     if (deploy === deployLambda && !isFull) continue
     it(`against ${name}`, { skip }, async (t) => {
       const deployed = await deploy(t, installed)
-      const cluster = await openCluster(t, release, deployed)
+      const gate = await openGate(t, deployed.url)
+      const cluster = await openCluster(t, release, { ...deployed, url: gate.url })
       await coldStart(t, cluster)
       for (let count = 0; count < SIZE; count++) await replaceOldest(cluster)
+      if (deploy === deployWorker) await surviveFaults(cluster, gate)
       await untilConnected(deployed, cluster)
     })
   }
 })
+
+/** A TCP relay to the function. `use` gives its connections to another handler, or without one refuses them. */
+async function openGate(t: TestContext, target: string) {
+  const port = await freePort()
+  const sockets: Socket[] = []
+  const server = createServer()
+
+  function relay(socket: Socket): void {
+    const onward = connect(Number(new URL(target).port), '127.0.0.1')
+    sockets.push(onward.on('error', () => socket.destroy()))
+    socket.pipe(onward).pipe(socket)
+  }
+
+  async function use(handle?: (socket: Socket) => unknown): Promise<void> {
+    server.close().removeAllListeners('connection')
+    for (const socket of sockets.splice(0)) socket.destroy()
+    if (handle === undefined) return
+    server.on('connection', (socket) => sockets.push(socket.on('error', () => socket.destroy())))
+    await once(server.on('connection', handle).listen(port, '127.0.0.1'), 'listening')
+  }
+
+  t.after(() => use())
+  await use(relay)
+  return { url: `http://127.0.0.1:${port}`, use, relay }
+}
+
+async function surviveFaults(cluster: Cluster, gate: Awaited<ReturnType<typeof openGate>>): Promise<void> {
+  const untilTroubles = (pattern: RegExp) =>
+    cluster.untilAll(`have the troubles ${pattern}`, (each) => pattern.test(stateOf(each, 'troubles')))
+  await cluster.rpc('App.Faults.kill_all()')
+  await gate.use((socket) => socket.resume())
+  await untilTroubles(/timeout/)
+  await gate.use((socket) => socket.resume().end('HTTP/1.1 200 OK\r\n\r\nleave\n\0\xff<html>', 'latin1'))
+  await untilTroubles(/not a plan/)
+  await gate.use()
+  await untilTroubles(/econnrefused/)
+  await gate.use(gate.relay)
+  await untilTroubles(/^$/)
+  assertEvents(cluster, { singletons: 0, lost: [] })
+  for (const each of cluster.running) assert.deepEqual(printed(each, 'ready'), ['true'])
+}
 
 /** Waits until the packed `status --url` names exactly the running releases, and exits with 0. */
 async function untilConnected({ url, token }: Deployed, { running }: Cluster): Promise<void> {

@@ -62,7 +62,7 @@ export async function openCluster(setup: Setup, programs: Programs, options: Clu
 
   async function boot(host: number, cookie = COOKIE): Promise<void> {
     await powerOn(host, cookie)
-    const { enter } = site.machine(host)
+    const enter = site.enter(host)
     const withApp = [...flags, '-s', 'recorder']
     const starting = startErl({ name: nodeOf(host), cookie, epmdPort: EPMD_PORT, enter, flags: withApp })
     const peer = await soon(`the application on host ${host} to start`, starting)

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
 import { startNamed } from '../../peers/dns/named.ts'
 import { type Running, startCli, temporaryDirectory } from '../../support/cli-process.ts'
-import { createNetwork } from '../../support/namespaces.ts'
+import { createNetwork, withResolvConf } from '../../support/namespaces.ts'
 import type { Programs } from './programs.ts'
 
 export const NODE_HOSTS = [1, 2, 3, 4, 5, 6]
@@ -34,6 +34,18 @@ export async function openSite({ cli }: Programs) {
   const dns = await startNamed({ zones: { [ZONE]: [] }, host: machine(DNS_HOST), port: 53, logsQueries: true })
   const hostsByCommand = new Map<Running, number>()
   const log: string[] = []
+  const resolvConf = join(directory.path, 'resolv.conf')
+  writeFileSync(resolvConf, `nameserver ${addressOf(DNS_HOST)}\n`)
+  const enter = (host: number) => withResolvConf(machine(host).enter, resolvConf)
+
+  function runScript(host: number, script: string, ...args: string[]): Running {
+    const [program, ...first] = [...enter(host), process.execPath, script]
+    const command = startCli(args, { cwd: directory.path, program: [program, ...first] })
+    hostsByCommand.set(command, host)
+    command.child.on('close', () => hostsByCommand.delete(command))
+    createInterface(command.child.stderr).on('line', (line) => log.push(`${host} ${line}`))
+    return command
+  }
 
   function commandsOn(hosts: readonly number[]): Running[] {
     return [...hostsByCommand].flatMap(([command, host]) => (hosts.includes(host) ? command : []))
@@ -43,6 +55,9 @@ export async function openSite({ cli }: Programs) {
     dns,
     machine,
     commandsOn,
+    runScript,
+    /** Arguments before a program that run it on a host, with the site's DNS server. */
+    enter,
     /** The lines that all commands have logged, each after the number of its host. */
     log,
 
@@ -55,14 +70,7 @@ export async function openSite({ cli }: Programs) {
     },
 
     /** Starts `rollcall` on a host, with that host's config. */
-    rollcall(host: number, ...args: string[]): Running {
-      const [program, ...first] = [...machine(host).enter, process.execPath, cli, '--config', `${host}.json`]
-      const command = startCli(args, { cwd: directory.path, program: [program, ...first] })
-      hostsByCommand.set(command, host)
-      command.child.on('close', () => hostsByCommand.delete(command))
-      createInterface(command.child.stderr).on('line', (line) => log.push(`${host} ${line}`))
-      return command
-    },
+    rollcall: (host: number, ...args: string[]) => runScript(host, cli, '--config', `${host}.json`, ...args),
 
     /** Ends all commands on these hosts. */
     async end(hosts: readonly number[], signal: NodeJS.Signals): Promise<void> {

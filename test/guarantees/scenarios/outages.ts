@@ -1,7 +1,11 @@
 // Discovery fails: a source, or rollcall itself.
+import { join } from 'node:path'
 import type { Cluster } from '../lab/cluster.ts'
-import { addressOf, DNS_HOST, NODE_HOSTS, ROLLCALL_HOST } from '../lab/site.ts'
+import { addressOf, DNS_HOST, NODE_HOSTS, ROLLCALL_HOST, ZONE } from '../lab/site.ts'
 import type { Scenario } from '../scenario.ts'
+import { FUNCTION_URL } from '../setups.ts'
+
+const FRONT = join(import.meta.dirname, '../lab/front.ts')
 
 export const OUTAGES: readonly Scenario[] = [
   {
@@ -69,8 +73,8 @@ export const OUTAGES: readonly Scenario[] = [
     async run(cluster, expect) {
       const heal = cutOffDiscovery(cluster)
       await cluster.start(4)
-      await expect.unknown(4)
       await expect.notReady(4)
+      await expect.unknown(4)
       await expect.recovery(heal)
       await expect.fine(4)
       await expect.noHarm()
@@ -88,6 +92,51 @@ export const OUTAGES: readonly Scenario[] = [
       await cluster.kill(3)
       await expect.recovery(() => cluster.boot(3))
       await expect.noHarm()
+    },
+  },
+  {
+    name: 'restarts in turn while the function is cut off',
+    isTestOnly: true,
+    nodes: [1, 2],
+    registry: {},
+    async run(cluster, expect) {
+      await expect.rounds(1)
+      cutOffDiscovery(cluster)
+      for (const host of [2, 1]) {
+        await cluster.kill(host)
+        await expect.recovery(() => cluster.boot(host))
+      }
+    },
+  },
+  {
+    name: 'one renewal gets a 503 with a long Retry-After',
+    isTestOnly: true,
+    nodes: [],
+    registry: {},
+    url: `http://${addressOf(ROLLCALL_HOST)}:8080`,
+    async run(cluster, expect) {
+      await cluster.startRollcall()
+      await cluster.site.runScript(ROLLCALL_HOST, FRONT, FUNCTION_URL, '8080', addressOf(1)).says(/listening/)
+      await expect.recovery(() => cluster.start(1, 2))
+      await expect.warning(/503/)
+      await expect.rounds(1)
+      await expect.fine(1)
+      await expect.noHarm()
+    },
+  },
+  {
+    name: 'the function has dead addresses',
+    isTestOnly: true,
+    nodes: [],
+    registry: {},
+    url: `http://function.${ZONE}:8787`,
+    async run(cluster, expect) {
+      // A resolver prefers the addresses that are closest to its own.
+      const records = [3, 4, ROLLCALL_HOST].map((host) => `update add function.${ZONE} 5 A ${addressOf(host)}`)
+      await cluster.site.dns.update(...records)
+      cluster.split([1, 2], [3, 4])
+      await cluster.startRollcall()
+      await expect.recovery(() => cluster.start(1, 2))
     },
   },
 ]

@@ -58,6 +58,6 @@ export async function buildClients({ root, directory }: Place): Promise<{ curren
   }
   return {
     current: await build('clients/erlang/rollcall/src'),
-    released: await build('test/released/0.3.0-9a30122/erlang'),
+    released: await build('test/released/0.4.0-220421c/erlang'),
   }
 }

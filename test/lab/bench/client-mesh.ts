@@ -11,7 +11,7 @@ import { clientStart, untilConnected, withNodes } from './erlang-nodes.ts'
 import { type Figure, median, type Skipped, timeFigure } from './figure.ts'
 
 const SIZE = 30
-const NAME = `Erlang client against 0.3.0, ${SIZE} nodes`
+const NAME = `Erlang client against 0.4.0, ${SIZE} nodes`
 const ROUNDS = Number(process.env.ROUNDS ?? 3)
 // The longest backoff between two plans. After it, a client reacts to a change at once.
 const SETTLE_MS = 5_000
@@ -53,7 +53,7 @@ export async function clientMeshFigures(place: Place): Promise<(Figure | Skipped
   function figure(name: string, key: keyof Round): Figure {
     const subject = median(subjects.map((round) => round[key]))
     const floor = median(floors.map((round) => round[key]))
-    return { ...timeFigure(`${NAME}: ${name}`, { subject, floor }), aim: { atMost: 1.5 } }
+    return { ...timeFigure(`${NAME}: ${name}`, { subject, floor }), aim: { atMost: 1 } }
   }
   return [
     figure('cold start, from the start of the VMs', 'fromVms'),

@@ -8,7 +8,7 @@ import { buildClients, missingBuild, type Place, REGISTRY, withServe } from './c
 import { clientStart, NODES, withNodes } from './erlang-nodes.ts'
 import type { Figure, Skipped } from './figure.ts'
 
-const NAME = `Erlang client against 0.3.0, ${NODES} nodes at rest: requests in a minute`
+const NAME = `Erlang client against 0.4.0, ${NODES} nodes at rest: requests in a minute`
 // A new registry is partial for its first 30 s.
 const WARM_UP_MS = 37_000
 const MEASURED_MS = 60_000

@@ -17,10 +17,12 @@ export const CLIENT_APP = `
          token: fn -> System.get_env("ROLLCALL_TOKEN") end,
          topology: "web",
          join_timeout: 150_000,
+         on_event: fn _, _, _ -> :ok end,
          register: true}
 
       children = [client, App.Singleton, App.Store, {Task, &App.Report.states/0}]
-      Supervisor.start_link(children, strategy: :one_for_one)
+      # Any restart stops the release.
+      Supervisor.start_link(children, strategy: :one_for_one, max_restarts: 0, name: App)
     end
   end
 
@@ -100,6 +102,33 @@ export const CLIENT_APP = `
     end
   end
 
+  defmodule App.Faults do
+    @servers [:rollcall_events, :rollcall_lease, :rollcall_agent, :rollcall_join]
+
+    # Kills each process below the application's child ten times in a row.
+    def kill_all do
+      for name <- @servers, _ <- 1..10, do: kill(fn -> List.wrap(Process.whereis(name)) end)
+      for _ <- 1..10, do: kill(&jobs/0)
+    end
+
+    defp jobs do
+      {_, child, _, _} = List.keyfind(Supervisor.which_children(App), :rollcall, 0)
+      for pid <- Process.list(), below?(pid, child), Process.info(pid, :registered_name) == {:registered_name, []}, do: pid
+    end
+
+    defp below?(pid, ancestor) do
+      case Process.info(pid, :parent) do
+        {:parent, parent} when is_pid(parent) and node(parent) == node() -> parent == ancestor or below?(parent, ancestor)
+        _ -> false
+      end
+    end
+
+    defp kill(find) do
+      found = Stream.interval(10) |> Stream.map(fn _ -> find.() end) |> Enum.find(&(&1 != []))
+      for pid <- found, do: Process.exit(pid, :kill)
+    end
+  end
+
   defmodule App.Report do
     def tell(key, values), do: IO.puts("@#{key} #{Enum.join(Enum.sort(values), ",")}")
 
@@ -111,6 +140,8 @@ export const CLIENT_APP = `
     def states(last \\\\ []) do
       state = [
         mesh: [node() | Node.list()],
+        ready: [:rollcall.status().ready],
+        troubles: Map.values(:rollcall.status().troubles),
         runs: nodes_of(Process.whereis(:singleton)),
         leader: nodes_of(:global.whereis_name(:singleton)),
         database: unless_stopped(fn -> :mnesia.system_info(:running_db_nodes) end),
@@ -133,7 +164,7 @@ export const CLIENT_APP = `
   end`
 
 type Event = 'peers' | 'joined' | 'singleton' | 'created' | 'nodedown' | 'mnesia_event'
-type State = 'mesh' | 'runs' | 'leader' | 'database' | 'rows'
+type State = 'mesh' | 'ready' | 'troubles' | 'runs' | 'leader' | 'database' | 'rows'
 
 /** What a release has printed under a key, in order. A list of nodes is sorted, and joined with commas. */
 export function printed({ lines }: Pick<RunningRelease, 'lines'>, key: Event | State): string[] {

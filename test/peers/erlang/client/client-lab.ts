@@ -5,7 +5,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, type TestContext } from 'node:test'
 import { CLI, type Running, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
-import { createNetwork, type Host, missingNamespaces } from '../../../support/namespaces.ts'
+import { createNetwork, type Host, missingNamespaces, withResolvConf } from '../../../support/namespaces.ts'
 import { missingReleases } from '../../../support/otp.ts'
 import { relayInto } from '../../../support/relay.ts'
 import { until } from '../../../support/until.ts'
@@ -42,6 +42,8 @@ interface NodeOptions {
   readonly client?: ClientVersion | 'none'
   readonly flags?: readonly string[]
   readonly cookie?: string
+  /** The hosts of its DNS servers. */
+  readonly nameservers?: readonly number[]
 }
 
 interface FunctionOptions {
@@ -92,7 +94,8 @@ export async function openLab(t: TestContext, otp: string, options: LabOptions =
   }
 
   /** Starts a node that counts its lost connections. Its client does not run yet. */
-  async function boot(number: number, { client = 'current', flags = [], cookie = COOKIE }: NodeOptions = {}) {
+  async function boot(number: number, node: NodeOptions = {}) {
+    const { client = 'current', flags = [], cookie = COOKIE, nameservers } = node
     if (!hasEpmd.has(number)) {
       hasEpmd.add(number)
       const epmd = await startEpmd({ port: EPMD_PORT, enter: host(number).enter })
@@ -105,6 +108,11 @@ export async function openLab(t: TestContext, otp: string, options: LabOptions =
       ...flags,
     ]
     const place = { name: name(number), enter: host(number).enter, epmdPort: EPMD_PORT }
+    if (nameservers !== undefined) {
+      const file = join(directory.path, `resolv-${number}.conf`)
+      await writeFile(file, nameservers.map((server) => `nameserver ${host(server).address}\n`).join(''))
+      place.enter = withResolvConf(place.enter, file)
+    }
     const peer = await startErl({ ...place, cookie, otp, flags: all })
     t.after(() => peer.kill())
     await peer.evaluate(`${CREATE_EVENTS}, ${COUNT_NODEDOWN}`)
@@ -135,6 +143,29 @@ export async function openLab(t: TestContext, otp: string, options: LabOptions =
 }
 
 export type Lab = Awaited<ReturnType<typeof openLab>>
+
+/** Starts a node on the loopback, for a test with a server of its own. */
+export async function bootAlone(t: TestContext, otp: string): Promise<Peer> {
+  const epmd = await startEpmd()
+  t.after(() => epmd.stop())
+  const flags = await clientFlags(otp)
+  const peer = await startErl({ name: 'app@127.0.0.1', cookie: COOKIE, epmdPort: epmd.port, otp, flags })
+  t.after(() => peer.kill())
+  return peer
+}
+
+/** Starts such a node with its client, and does not wait for the join. */
+export async function startAlone(t: TestContext, otp: string, url: string, more = 'register => false'): Promise<Peer> {
+  const peer = await bootAlone(t, otp)
+  await startClient(peer, `url => "${url}", topology => web, join_timeout => 0, ${more}`)
+  return peer
+}
+
+/** The output of a node, with all that it has logged so far. */
+export async function logOf(peer: Peer): Promise<string> {
+  await peer.evaluate('logger_std_h:filesync(default)')
+  return peer.output()
+}
 
 /** One value of `rollcall:status()`. */
 export function statusOf(peer: Peer, key: string): Promise<string> {

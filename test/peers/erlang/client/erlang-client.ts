@@ -1,5 +1,6 @@
+import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { mkdtemp, readdir, rm } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -14,6 +15,12 @@ export const SOURCES = {
   '0.4.0': fileURLToPath(new URL('../../../released/0.4.0-220421c/erlang/', import.meta.url)),
   '0.3.0': fileURLToPath(new URL('../../../released/0.3.0-9a30122/erlang/', import.meta.url)),
 }
+
+/** Stops `net_kernel` at its next dial, until it gets `continue`. */
+export const HOLD_NEXT_DIAL = `sys:install(net_kernel, {fun
+  (_, {in, {'$gen_call', _, {connect, _, _}}}, _) -> receive continue -> done end;
+  (State, _, _) -> State
+end, none})`
 
 /** Today's client, or a released one. */
 export type ClientVersion = keyof typeof SOURCES
@@ -37,6 +44,17 @@ export async function compileClient(otp: string, version: ClientVersion = 'curre
 /** Compiles files with the compiler of an OTP release. A warning is an error. */
 export async function compile(otp: string, directory: string, ...files: readonly string[]): Promise<void> {
   await promisify(execFile)('erlc', ['-Werror', '+debug_info', '-o', directory, ...files], { env: environmentOf(otp) })
+}
+
+/** Loads a module of the client into a node, with a part of its source replaced. */
+export async function loadChanged(peer: Peer, module: string, [from, to]: readonly [string, string]): Promise<void> {
+  const source = await readFile(join(SOURCES.current, `${module}.erl`), 'utf8')
+  assert.ok(source.includes(from), `${module} has no ${from}`)
+  const directory = await mkdtemp(join(tmpdir(), 'rollcall-erlang-'))
+  const file = join(directory, `${module}.erl`)
+  await writeFile(file, source.replaceAll(from, to))
+  await peer.evaluate(`{ok, Module, Code} = compile:file("${file}", [binary]), code:load_binary(Module, "", Code)`)
+  await rm(directory, { recursive: true })
 }
 
 /** Starts the client on a node, in a supervisor. `options` are the entries of an Erlang map. */

@@ -10,13 +10,14 @@ import { dirname } from 'node:path'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
-import { serveLoopback, serveSigningProxy } from '../../../support/loopback.ts'
+import { nowhere, serveLoopback, serveSigningProxy } from '../../../support/loopback.ts'
 import { startUpstream, type Upstream } from '../../../support/upstream.ts'
 import { blocks } from '../../../support/documents.ts'
 import { createMemoryLog } from '../../../support/scripted.ts'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { COUNT_NODEDOWN, type Peer, startElixir, startEpmd, startErl } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
+import { clientFlags } from './client-lab.ts'
 import { type CompiledClient, compileClient, lossesOf, meshOf, startClient } from './erlang-client.ts'
 import { defaultRelease, missingReleases, releases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
@@ -317,6 +318,28 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     ]
     for (const [options, expected] of table) assert.match((await start(options)) ?? '', expected)
   })
+
+  for (const otp of releases) {
+    it(`takes options as Elixir writes them, and refuses others with a string, on OTP ${otp}`, {
+      skip: missingReleases([otp]),
+    }, async (t) => {
+      const epmd = await startEpmd()
+      t.after(() => epmd.stop())
+      const url = await serveWeb(t, { registry: { store: 'memory' } })
+      const flags = await clientFlags(otp)
+      const peer = await startElixir({ name: 'app@127.0.0.1', cookie: COOKIE, epmdPort: epmd.port, otp, flags })
+      t.after(() => peer.kill())
+      const refusal = 'Process.flag(:trap_exit, true); :rollcall.start_link(url: "a.test", topology: "web")'
+      assert.match(await peer.evaluate(refusal), /{:rollcall, "Invalid option url: \\"a\.test/)
+      await peer.evaluate(`{:ok, _} = :supervisor.start_child(:kernel_sup, :rollcall.child_spec(
+        url: "${url}\\n",
+        topology: " web",
+        proxy: {{"127.0.0.1", ${new URL(await nowhere()).port}}, ["127.0.0.1"]},
+        register: [ttl: 30_000, meta: [zone: "a"]]))`)
+      const members = async () => await (await fetch(`${url}/v1/topologies/web/members`)).text()
+      await until('the registration', async () => (await members()).includes('"zone":"a"'))
+    })
+  }
 
   it('starts with the child specs of its README, in Elixir and in Erlang', async (t) => {
     const readme = await readFile(new URL('../../../../clients/erlang/README.md', import.meta.url), 'utf8')

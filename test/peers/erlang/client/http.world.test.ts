@@ -4,36 +4,21 @@ import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
-import { describe, it, type TestContext } from 'node:test'
+import { describe, it } from 'node:test'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
-import { flooding, responds, serveLoopback } from '../../../support/loopback.ts'
+import { flooding, nowhere, responds, serveLoopback } from '../../../support/loopback.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { serveProxy } from '../../../support/proxy-server.ts'
 import { until } from '../../../support/until.ts'
-import { type Peer, startEpmd, startErl } from '../erlang.ts'
-import { clientFlags, COOKIE, statusOf, untilStatus } from './client-lab.ts'
+import type { Peer } from '../erlang.ts'
+import { bootAlone, logOf, startAlone, statusOf, untilStatus } from './client-lab.ts'
 import { startClient } from './erlang-client.ts'
 
 const PLAN = 'formed yes\nrecheck 50\nstate {}\n'
 const TEXT = { 'Content-Type': 'text/plain' }
 // Short enough for its renewals to serve as a clock.
 const LEASE = 'ttl 150\n'
-
-async function boot(t: TestContext, otp: string): Promise<Peer> {
-  const epmd = await startEpmd()
-  t.after(() => epmd.stop())
-  const flags = await clientFlags(otp)
-  const peer = await startErl({ name: 'app@127.0.0.1', cookie: COOKIE, epmdPort: epmd.port, otp, flags })
-  t.after(() => peer.kill())
-  return peer
-}
-
-async function start(t: TestContext, otp: string, url: string, more = 'register => false'): Promise<Peer> {
-  const peer = await boot(t, otp)
-  await startClient(peer, `url => "${url}", topology => web, join_timeout => 0, ${more}`)
-  return peer
-}
 
 /** Makes one call, without the retries of a running client. */
 function callOnce(peer: Peer, options: string): Promise<string> {
@@ -51,7 +36,7 @@ for (const otp of new Set([...releases, process.env.OTP ?? '27'])) {
       requests++
       response.writeHead(503, { ...TEXT, 'Retry-After': 1 }).end('store_unavailable [function] No store.\n')
     })
-    const peer = await boot(t, otp)
+    const peer = await bootAlone(t, otp)
     assert.match(await callOnce(peer, `url => "${url}"`), /store_unavailable/)
     assert.equal(requests, 1)
     await startClient(peer, `url => "${url}", topology => web, register => true, join_timeout => 0`)
@@ -78,12 +63,33 @@ for (const otp of releases) {
             response.writeHead(200, { 'Rollcall-Revision': '1' }).end(request.method === 'PUT' ? LEASE : PLAN)
           }
         })
-        const peer = await start(t, otp, url, 'register => true')
+        const peer = await startAlone(t, otp, url, 'register => true')
         await untilStatus(peer, 'troubles', new RegExp(`${call} => .*HTTP 429.*Rate Exceeded`))
         await until('more other calls than fit into the usual delay', () => counts.others > 130)
         assert.equal(counts.limited, 1)
       })
     }
+
+    it('renew the lease in time after a 503 with a long Retry-After', async (t) => {
+      let renewals = 0
+      const { url } = await serveLoopback(t, ({ method }, response) => {
+        if (method !== 'PUT') response.end(PLAN)
+        else if (++renewals === 2) response.writeHead(503, { 'Retry-After': 3600 }).end()
+        else response.end('ttl 30000\n')
+      })
+      await startAlone(t, otp, url, 'register => true')
+      await until('the next renewal', () => renewals > 2)
+    })
+
+    it('begin once a token fun that raised at the start returns the token', async (t) => {
+      const { url } = await serveLoopback(t, responds(PLAN))
+      const token = 'token => fun() -> {ok, Token} = persistent_term:get(token, "hunter2"), Token end'
+      const peer = await startAlone(t, otp, url, token)
+      await untilStatus(peer, 'troubles', /token fun failed.*badmatch/)
+      await peer.evaluate('persistent_term:put(token, {ok, "hunter2"})')
+      await untilStatus(peer, 'ready', 'true')
+      assert.doesNotMatch(await logOf(peer), /hunter2/)
+    })
 
     it('ask the token fun again after a 401, and survive its failure', async (t) => {
       let accepted = 'first'
@@ -92,7 +98,7 @@ for (const otp of releases) {
         else response.writeHead(401, TEXT).end('unauthenticated [function] Unknown token.\n')
       })
       const token = 'token => fun() -> maps:get(value, persistent_term:get(token, #{value => first})) end'
-      const peer = await start(t, otp, url, token)
+      const peer = await startAlone(t, otp, url, token)
       await untilStatus(peer, 'formed', 'true')
       await peer.evaluate('persistent_term:put(token, hunter2)')
       accepted = 'second'
@@ -110,7 +116,7 @@ for (const otp of releases) {
           else if (!request.url?.includes('wait=')) response.writeHead(304).end()
           else if (++polls <= failures) response.writeHead(504).end()
         })
-        const peer = await start(t, otp, url)
+        const peer = await startAlone(t, otp, url)
         await until('further long polls', () => polls > Math.min(failures, 10))
         assert.equal(/HTTP 504/.test(await statusOf(peer, 'troubles')), failures === Infinity)
         assert.ok(peer.output().split('HTTP 504').length - 1 <= 2, peer.output())
@@ -124,7 +130,7 @@ for (const otp of releases) {
         if (uses.get(socket) === 3) socket.destroy()
         else response.end(PLAN)
       })
-      const peer = await start(t, otp, url)
+      const peer = await startAlone(t, otp, url)
       await until('three connections', () => uses.size >= 3)
       assert.deepEqual([...uses.values()].slice(0, 2), [3, 3])
       assert.doesNotMatch(peer.output(), /Cannot reach/)
@@ -138,13 +144,13 @@ for (const otp of releases) {
         request.on('data', (chunk) => (received += chunk))
         request.on('end', () => response.end(`recheck 50\nstate "${state}"\n`))
       })
-      const peer = await start(t, otp, url)
+      const peer = await startAlone(t, otp, url)
       await until('the state', () => received.includes(state))
       assert.equal(await statusOf(peer, 'troubles'), '#{}')
     })
 
     it('read each framing of a response, and name what is wrong with others', async (t) => {
-      const peer = await boot(t, otp)
+      const peer = await bootAlone(t, otp)
       const chunked = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n'
       const table: [string, RegExp][] = [
         [`${chunked}2;a=b\r\nab\r\nA\r\n0123456789\r\n0\r\nTrailer: 1\r\n\r\n`, /"ab0123456789"/],
@@ -175,13 +181,15 @@ for (const otp of releases) {
       const tunnelPort = String((secure.address() as AddressInfo).port)
       const proxy = await serveProxy(t, { handle: responds('proxy'), tunnelPort })
       const direct = await serveLoopback(t, responds('direct'))
-      const peer = await boot(t, otp)
+      const peer = await bootAlone(t, otp)
       const options = `cacertfile => "${tls.ca}", proxy => {{"127.0.0.1", ${new URL(proxy.url).port}}, ["127.0"]}`
       const call = (url: string) => callOnce(peer, `url => "${url}", ${options}`)
       assert.match(await call(direct.url), /"direct"/)
       assert.match(await call('http://a.function.test/base/'), /"proxy"/)
       assert.match(await call('https://a.function.test'), /"tunnel"/)
       assert.match(await call('https://other.test'), /TLS alert/)
+      const stopped = `proxy => {{<<"127.0.0.1">>, ${new URL(await nowhere()).port}}, []}`
+      assert.match(await callOnce(peer, `url => "${direct.url}", ${stopped}`), /reach the proxy .*econnrefused/)
       assert.deepEqual(proxy.requests, [
         'PUT http://a.function.test/base/v1/topologies/web/members/app%40127.0.0.1',
         'CONNECT a.function.test:443',

@@ -3,6 +3,8 @@ import { createHash } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
+import { missingPrograms } from '../../../support/programs.ts'
+import { startNamed } from '../../dns/named.ts'
 import type { Peer } from '../erlang.ts'
 import {
   COOKIE,
@@ -52,6 +54,45 @@ for (const otp of releases) {
       await lab.start(restarted, PATIENT)
       assert.equal(await restarted.evaluate('length(nodes())'), '2')
       await meshOf([first, second, restarted])
+    })
+
+    it('reconnects two nodes that restart in turn while the function is down, or knows no member', async (t) => {
+      const lab = await openLab(t, otp, { listed: [1, 2] })
+      const peers = await lab.cluster([1, 2])
+      const sources = [{ http: { url: 'http://127.0.0.1:9000/nodes', node: '{node}' } }]
+      for (const beginOutage of [lab.stopFunction, () => lab.startFunction({ web: { sources } })]) {
+        await beginOutage()
+        for (const index of [1, 0]) {
+          await peers[index].kill()
+          peers[index] = await lab.boot(index + 1)
+          await lab.start(peers[index])
+          await meshOf(peers)
+        }
+      }
+    })
+
+    it('reaches the function past a silent DNS server, and a dead or broken address', {
+      skip: missingPrograms('named'),
+    }, async (t) => {
+      const lab = await openLab(t, otp)
+      const zones = { 'lab.test': [`function A ${lab.host(7).address}`] }
+      const named = await startNamed({ zones, host: lab.host(5), port: 53 })
+      t.after(() => named.stop())
+      lab.network.lose({ to: lab.host(6) })
+      const peers = await Promise.all([lab.boot(1, { nameservers: [6, 5] }), lab.boot(2), lab.boot(3)])
+      const [, pastDead, pastBroken] = peers
+      // The system's resolver would sort the addresses.
+      const resolveTo = (...numbers: number[]) => `inet_db:set_lookup([file]),
+        Addresses = [${numbers.map((number) => `{${lab.host(number).address.replaceAll('.', ',')}}`).join()}],
+        [inet_db:add_host(Address, ["function.lab.test"]) || Address <- Addresses],
+        {ok, Addresses} = inet:getaddrs("function.lab.test", inet)`
+      await pastDead.evaluate(resolveTo(6, 7))
+      await pastBroken.evaluate(resolveTo(3, 7))
+      await pastBroken.evaluate(`{ok, Silent} = gen_tcp:listen(8787, [{backlog, 1000}]),
+        gen_tcp:controlling_process(Silent, spawn(timer, sleep, [infinity]))`)
+      await Promise.all(peers.map((peer) => lab.start(peer, 'url => "http://function.lab.test:8787"')))
+      await meshOf(peers)
+      await untilAll(peers, 'troubles', '#{}')
     })
 
     it('redials no node that left or was removed, and keeps minPeers, while the function is down', async (t) => {

@@ -5,7 +5,7 @@ import { joinReleases } from '../../../support/otp.ts'
 import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
 import { until } from '../../../support/until.ts'
 import { COOKIE, filterPackets, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
-import { lossesOf, meshOf } from './erlang-client.ts'
+import { HOLD_NEXT_DIAL, lossesOf, meshOf } from './erlang-client.ts'
 
 const MIXES = [
   { client: '0.3.0' },
@@ -17,10 +17,6 @@ const NEW_CONNECTION = 'tcp flags & (syn | ack) == syn'
 const PROBE = '{rollcall_handshake, probe, 1}'
 // `global` calls this each time that it wants to merge two groups.
 const MERGE_ATTEMPT = '{global, is_global_lock_set, 0}'
-const HOLD_NEXT_DIAL = `sys:install(net_kernel, {fun
-  (_, {in, {'$gen_call', _, {connect, _, _}}}, _) -> receive continue -> done end;
-  (State, _, _) -> State
-end, none})`
 
 for (const otp of joinReleases) {
   describe(`the client on OTP ${otp} joins`, labSuite(otp), () => {

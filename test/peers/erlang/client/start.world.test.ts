@@ -118,6 +118,7 @@ for (const otp of releases) {
       const [first] = await lab.cluster([1])
       const node = await lab.boot(2)
       assert.deepEqual([await statusOf(node, 'joined'), await statusOf(node, 'formed')], ['false', 'false'])
+      assert.equal(await statusOf(node, 'ready'), 'false')
       assert.match(await statusOf(node, 'troubles'), /not running/)
       assert.equal(await node.evaluate('rollcall:leave()'), 'ok')
       const start = `rollcall:start_link(#{${lab.clientOptions(PATIENT)}})`
