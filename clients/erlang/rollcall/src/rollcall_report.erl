@@ -2,6 +2,7 @@
 -module(rollcall_report).
 
 -export([new/0, troubles/2, is_failing/2, failed/4, planned/2, succeeded/2, retain/2]).
+-export([dialled/3, dial_failed/4, evicted/3]).
 -export_type([report/0]).
 -include_lib("kernel/include/logger.hrl").
 
@@ -53,6 +54,30 @@ failed(Subject, {_, Code, Text}, Level, #report{errors = Errors} = Report) ->
             [rollcall_events:emit([Subject, error], #{}, #{reason => Code}) || is_atom(Subject)],
             Report#report{errors = Errors#{Subject => {Code, Message, Now, Level}}}
     end.
+
+%% Emits the event of a dial that has ended.
+-spec dialled(node(), Duration :: integer(), ok | rollcall_mesh:failure()) -> ok.
+dialled(Node, Duration, ok) ->
+    ?LOG_INFO("rollcall: connected to ~ts", [Node]),
+    rollcall_events:emit([connect_node, ok], #{duration => Duration}, #{node => Node});
+dialled(Node, _, {failed, _, _, {error, Code, _}}) ->
+    rollcall_events:emit([connect_node, error], #{}, #{node => Node, reason => Code}).
+
+%% A wrong cookie has the same public code as a closed port, but needs its own line in the log.
+-spec dial_failed(node(), rollcall_mesh:failure(), level(), report()) -> report().
+dial_failed(Node, {failed, _, cookie_rejected, {error, _, Message}}, Level, Report) ->
+    failed({dial, Node}, {error, cookie_rejected, Message}, Level, Report);
+dial_failed(Node, {failed, _, _, Error}, Level, Report) ->
+    failed({dial, Node}, Error, Level, Report).
+
+-spec evicted({node(), Reason :: binary()}, ok | rollcall_http:error(), report()) -> report().
+evicted({Node, Reason}, ok, Report) ->
+    ?LOG_WARNING("rollcall: removed ~ts from the cluster (~ts)", [Node, Reason]),
+    rollcall_events:emit([disconnect_node, ok], #{}, #{node => Node, reason => Reason}),
+    succeeded({evict, Node}, Report);
+evicted({Node, _}, {error, Code, _} = Error, Report) ->
+    rollcall_events:emit([disconnect_node, error], #{}, #{node => Node, reason => Code}),
+    failed({evict, Node}, Error, warning, Report).
 
 %% Logs what has changed about the function's sources since the last plan.
 -spec planned(map(), report()) -> report().

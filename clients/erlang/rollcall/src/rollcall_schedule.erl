@@ -5,13 +5,15 @@
 
 -export([new/1, at/3, next/1, take_due/2]).
 -export([planned/2, planned_at/1, has_just_planned/2, changed/2, begin_redials/2, redialled/2]).
--export([retry_delay/1, renewal_retry_delay/3, restart_check_delay/0, restart_delay/2, jitter/1]).
+-export([batch_delay/0, retry_delay/1, renewal_retry_delay/3, restart_check_delay/0, restart_delay/2, jitter/1]).
 -export_type([schedule/0, task/0]).
 
 %% The delay after a failed call, and the maximum pause between consecutive plans.
 -define(RETRY, 5000).
 %% The delay after a failed call while the application waits for the join.
 -define(START_RETRY, 1000).
+%% The delay of a plan that is not urgent, so that one plan covers several changes.
+-define(BATCH, 200).
 %% The first pause between consecutive plans.
 -define(PAUSE, 10).
 %% The pause between plans while the node is joining.
@@ -89,6 +91,10 @@ redialled(Now, #schedule{redial_delay = Delay} = Schedule) ->
 
 redial_in(Delay, Now, Schedule) ->
     at(redial, Now + jitter(Delay), Schedule#schedule{redial_delay = Delay}).
+
+-spec batch_delay() -> pos_integer().
+batch_delay() ->
+    ?BATCH.
 
 %% The delay after a failed call.
 -spec retry_delay(IsStarting :: boolean()) -> pos_integer().

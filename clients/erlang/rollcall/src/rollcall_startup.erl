@@ -1,0 +1,148 @@
+%% @private The node's way to `joined' and `ready', as a part of rollcall_client's state.
+%%
+%% It runs rollcall_start until the node has joined, tells it of each plan, and lets the application start. A result
+%% with a delay asks the client for another plan after that time.
+-module(rollcall_startup).
+
+-export([new/1, watch/1, left/1, is_joined/1, is_busy/1]).
+-export([plan_requested/1, planned/3, plan_failed/4, registered/3, registration_failed/3]).
+-export([check_join/3, check_ready/3]).
+-export_type([startup/0]).
+-include_lib("kernel/include/logger.hrl").
+
+-type delay() :: non_neg_integer() | never.
+-record(startup, {
+    join_timeout :: pos_integer(),
+    %% The pid is that of rollcall_start.
+    phase = out :: out | {joining, pid()} | joined,
+    %% Two nodes that start together could each get a plan without the other, unless they have registered before it.
+    registration :: pending | after_plan | before_plan,
+    is_planning = false :: boolean(),
+    readiness = rollcall_readiness:new() :: rollcall_readiness:readiness()
+}).
+-opaque startup() :: #startup{}.
+
+-spec new(rollcall_root:config()) -> startup().
+%% Without a wait, `joined' means the same as by default.
+new(#{join_timeout := 0} = Config) -> new(Config#{join_timeout := rollcall_options:default_join_timeout()});
+new(#{join_timeout := Timeout, register := false}) -> #startup{join_timeout = Timeout, registration = before_plan};
+new(#{join_timeout := Timeout}) -> #startup{join_timeout = Timeout, registration = pending}.
+
+%% Begins to watch for the join, after the client has started or the node has returned.
+-spec watch(startup()) -> startup().
+watch(#startup{phase = joined} = Startup) ->
+    Startup;
+watch(#startup{join_timeout = Timeout} = Startup) ->
+    Startup#startup{phase = {joining, rollcall_start:start_link(Timeout)}}.
+
+-spec left(startup()) -> startup().
+left(#startup{phase = {joining, Pid}} = Startup) ->
+    rollcall_job:stop(Pid),
+    rollcall_root:end_start(left),
+    Startup#startup{phase = out};
+left(Startup) ->
+    Startup#startup{phase = out}.
+
+-spec is_joined(startup()) -> boolean().
+is_joined(#startup{phase = Phase}) ->
+    Phase =:= joined.
+
+%% In a cold start or a merge, the members and connections change all the time. Plans for that would slow the join.
+-spec is_busy(startup()) -> boolean().
+is_busy(#startup{phase = out}) ->
+    false;
+is_busy(#startup{phase = Phase}) ->
+    case rollcall_join:progress() of
+        joining -> true;
+        Dials -> Dials > 0 andalso Phase =/= joined
+    end.
+
+%% The calls to the function
+
+-spec plan_requested(startup()) -> startup().
+plan_requested(#startup{registration = pending} = Startup) -> Startup#startup{is_planning = true};
+plan_requested(Startup) -> Startup#startup{is_planning = true, registration = before_plan}.
+
+-spec planned(Now :: integer(), rollcall_view:view(), startup()) -> {delay(), startup()}.
+planned(Now, View, #startup{phase = {joining, _}, registration = Registration} = Startup) ->
+    case lists:member(<<"failed">>, rollcall_view:outcomes(View)) of
+        true -> plan_failed(outage, Now, View, Startup);
+        false when Registration =:= after_plan -> {replan_delay(View), plan_done(ok, Now, View, Startup)};
+        false -> {never, plan_done(ok, Now, View, Startup)}
+    end;
+planned(Now, View, Startup) ->
+    {never, plan_done(ok, Now, View, Startup)}.
+
+-spec plan_failed(outage | error, Now :: integer(), rollcall_view:view(), startup()) -> {delay(), startup()}.
+plan_failed(Kind, Now, View, Startup) ->
+    {rollcall_schedule:retry_delay(rollcall_root:is_starting()), plan_done(Kind, Now, View, Startup)}.
+
+plan_done(Outcome, Now, View, #startup{phase = Phase, registration = Registration} = Startup) ->
+    IsComplete = Outcome =:= ok andalso Registration =:= before_plan,
+    case Phase of
+        {joining, Pid} -> rollcall_start:planned(Pid, rollcall_view:listed(View), IsComplete);
+        _ -> ok
+    end,
+    record(plan, Outcome, Now, Startup#startup{is_planning = false}).
+
+-spec registered(Now :: integer(), rollcall_view:view(), startup()) -> {delay(), startup()}.
+registered(Now, View, Before) ->
+    case record(register, ok, Now, Before) of
+        #startup{registration = pending, is_planning = true} = Startup ->
+            {never, Startup#startup{registration = after_plan}};
+        #startup{registration = pending} = Startup ->
+            {replan_delay(View), Startup#startup{registration = after_plan}};
+        Startup ->
+            {never, Startup}
+    end.
+
+-spec registration_failed(outage | error, Now :: integer(), startup()) -> startup().
+registration_failed(Kind, Now, Startup) ->
+    record(register, Kind, Now, Startup).
+
+%% The last plan may not list this node yet. Only a node that has nobody to dial is waiting for the next one.
+replan_delay(View) ->
+    case rollcall_view:listed(View) of
+        [] -> 0;
+        _ -> rollcall_schedule:batch_delay()
+    end.
+
+record(Call, Outcome, Now, #startup{readiness = Readiness} = Startup) ->
+    Startup#startup{readiness = rollcall_readiness:record(Call, Outcome, Now, Readiness)}.
+
+%% Verdicts
+
+%% Handles a message of rollcall_start.
+-spec check_join({pid(), {settled, [node()]} | {unjoined, iodata()}}, rollcall_view:view(), startup()) ->
+    {joined, startup()} | unchanged.
+check_join({Pid, {settled, Nodes}}, View, #startup{phase = {joining, Pid}} = Startup) ->
+    conclude(rollcall_view:check_join(Nodes, View), Startup);
+check_join({Pid, Unjoined}, _, #startup{phase = {joining, Pid}} = Startup) ->
+    conclude(Unjoined, Startup);
+check_join(_, _, _) ->
+    unchanged.
+
+conclude(joined, #startup{phase = {joining, Pid}} = Startup) ->
+    rollcall_job:stop(Pid),
+    rollcall_readiness:set_ready(true),
+    rollcall_root:end_start(joined),
+    {joined, Startup#startup{phase = joined}};
+conclude(Unjoined, _) ->
+    rollcall_root:end_start(Unjoined),
+    unchanged.
+
+%% Makes the node ready if an outage has lasted long enough. Returns when to check again.
+-spec check_ready(rollcall_view:world(), rollcall_view:view(), startup()) -> delay().
+check_ready(World, View, #startup{phase = {joining, _}, readiness = Readiness}) ->
+    case not rollcall_readiness:is_ready() andalso rollcall_readiness:verdict(World, View, Readiness) of
+        ready ->
+            ?LOG_WARNING("rollcall: the function or a source is still down, so this node is ready without a join"),
+            rollcall_readiness:set_ready(true),
+            never;
+        {wait, Delay} ->
+            Delay;
+        _ ->
+            never
+    end;
+check_ready(_, _, _) ->
+    never.
