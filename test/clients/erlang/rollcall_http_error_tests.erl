@@ -3,7 +3,7 @@
 -import(rollcall_http_error, [from_response/3, from_failure/2]).
 
 -define(DIRECT, #{proxy => none, tls => none}).
--define(PROXIED, #{proxy => {"p", 3128}, tls => none}).
+-define(PROXIED, #{proxy => {"me:hunter2@p", 3128}, tls => none}).
 
 a_timeout_a_refused_connection_a_5xx_and_a_429_are_outages_test_() ->
     [?_assertEqual(outage, kind(Each)) || Each <- [timeout, econnrefused, 429, 500, 530, {proxy_refused, 502}]].

@@ -15,6 +15,7 @@ ordinary_forms_give_the_same_value_test_() ->
             [{ttl, "9"}, {meta, [{<<"zone">>, <<"1\n">>}]}]
         ]},
         {proxy, {{"p", 1}, ["b"]}, [{{"p", 1}, ["b"]}, {{<<"p\n">>, <<"1">>}, [<<"B">>]}]},
+        {proxy, {{"p", 1}, ["b"]}, [{{"p", 1}, "b"}, {{"p", 1}, [{127, 0, 0, 1}, <<>>, "b"]}]},
         {proxy, none, [{{nil, 3128}, []}]}
     ],
     [?_assertMatch({ok, #{Key := Value}}, check(Key, Form)) || {Key, Value, Forms} <- Table, Form <- Forms].

@@ -74,8 +74,9 @@ cause({proxy_refused, Status}) ->
 cause(Why) ->
     io_lib:format("(~0P). Check the url, and that the function is running.", [Why, 8]).
 
+%% The host may have credentials by mistake.
 proxy(#{proxy := {Host, Port}}) ->
-    ["the proxy ", Host, ":", integer_to_list(Port)].
+    ["the proxy ", lists:last(string:split(Host, "@", trailing)), ":", integer_to_list(Port)].
 
 kind({Step, Reason}) when Step =:= proxy_unreachable; Step =:= proxy_refused ->
     kind(Reason);

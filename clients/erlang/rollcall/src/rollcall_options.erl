@@ -82,8 +82,8 @@ value(register, Value) ->
         {ok, _} -> boolean(Value);
         error -> registration(maps:filter(fun is_set/2, map(Value)))
     end;
-value(proxy, {{Host, Port}, Exceptions}) when length(Exceptions) >= 0 ->
-    {{text(Host), integer(Port, 1, 65535)}, [string:lowercase(text(Each)) || Each <- Exceptions]};
+value(proxy, {{Host, Port}, Exceptions}) ->
+    {{text(Host), integer(Port, 1, 65535)}, hosts(Exceptions)};
 value(on_event, Fun) when is_function(Fun, 3) ->
     Fun;
 value(Key, Value) when Key =:= topology; Key =:= cacertfile ->
@@ -110,6 +110,20 @@ url(Text) ->
 
 url(Scheme, Rest) when Scheme =:= "http"; Scheme =:= "https" -> Scheme ++ string:trim(Rest, trailing, "/");
 url(_, _) -> throw(invalid).
+
+%% A list of hosts, or a single one.
+hosts([]) ->
+    [];
+hosts([First | Others]) when not is_integer(First) ->
+    hosts(First) ++ hosts(Others);
+hosts(Host) ->
+    case to_text(Host) of
+        {ok, Text} ->
+            [string:lowercase(Text)] -- [""];
+        error ->
+            ?LOG_WARNING("rollcall: ignoring ~ts in the proxy option. A host must be a string", [show(Host)]),
+            []
+    end.
 
 registration(Given) ->
     maps:filtermap(fun registration/2, Given).
