@@ -50,12 +50,16 @@ it_does_not_remember_a_node_that_the_last_plan_did_not_want_test() ->
     View = plan("source dns complete\npeers\npolicy - yes", [b@h], says(b@h, stays, new())),
     ?assertEqual([], redials([], rollcall_view:remember(world([b@h]), View))).
 
+it_leaves_a_node_that_the_function_knows_to_the_plan_while_the_source_fails_test() ->
+    View = plan("source dns failed\npeers\npolicy - yes", [], says(known@h, stays, new())),
+    ?assertEqual([], redials([], rollcall_view:remember(world([known@h]), View))).
+
 new() ->
     rollcall_view:new(world([])).
 
 plan(Lines, Connected, Before) ->
     {Request, View} = rollcall_view:plan_request(world(Connected), Before),
-    {ok, Plan} = rollcall_text:plan(iolist_to_binary([Lines, "\nrecheck 1\nstate {}\n"])),
+    {ok, Plan} = rollcall_text:plan(iolist_to_binary([Lines, "\nrecheck 1\nstate {\"known@h\":{}}\n"])),
     rollcall_view:planned(Request, Plan, world(Connected), View).
 
 says(Node, Intent, View) ->

@@ -1,7 +1,7 @@
 %% @private The peers of the last plan, and what follows from them: the redials, `formed' and `joined'.
 -module(rollcall_peers).
 
--export([new/1, update/4, add/2, remember/2, remembered/1, is_known/2, listed/1, to_redial/3, missing/4, expected/4]).
+-export([new/1, update/4, add/2, remember/3, remembered/1, is_known/2, listed/1, to_redial/3, missing/4, expected/4]).
 -export([is_formed/3, is_last/3, check_join/3, is_kept_out/3]).
 -export_type([peers/0]).
 
@@ -24,16 +24,16 @@
 %% Peers may dial a node before its client has started. Until the first plan, the default policy applies.
 -spec new([node()]) -> peers().
 new(Connected) ->
-    remember(Connected, #peers{reconnect = true}).
+    remember(Connected, none, #peers{reconnect = true}).
 
 %% `Judged' has the connections in the plan's request, and `Connected' the current ones.
 -spec update(map(), [binary()], [node()], peers()) -> peers().
-update(#{formed := Formed, sources := Sources} = Plan, Judged, Connected, Before) ->
+update(#{formed := Formed, sources := Sources, state := State} = Plan, Judged, Connected, Before) ->
     Outcomes = lists:usort(maps:values(Sources)),
     Read = read(Plan, Connected, Before),
     Peers = Read#peers{was_formed = Formed, outcomes = Outcomes, judged = Judged},
     case Outcomes of
-        [<<"failed">>] -> remember_names(Before#peers.remembered, Peers);
+        [<<"failed">>] -> remember_names(unknown(Before#peers.remembered, State), Peers);
         _ -> Peers
     end.
 
@@ -51,10 +51,16 @@ read(#{connect := Connect, state := State}, Connected, #peers{listed = Before}) 
 add(Nodes, #peers{listed = Listed} = Peers) ->
     Peers#peers{listed = Listed ++ (names(Nodes) -- Listed)}.
 
-%% Adds peers until a source responds, except those that a plan has seen connected and did not want.
--spec remember([node()], peers()) -> peers().
-remember(Nodes, #peers{outcomes = [<<"failed">>]} = Peers) -> remember_names(names(Nodes), Peers);
-remember(Nodes, #peers{judged = Judged} = Peers) -> remember_names(names(Nodes) -- Judged, Peers).
+%% Adds peers until a source responds, except those that a plan did not want. A plan whose sources have all failed
+%% still decides about the nodes in its state, such as those that are not neighbours in a partial mesh.
+-spec remember([node()], State :: binary() | none, peers()) -> peers().
+remember(Nodes, State, #peers{outcomes = [<<"failed">>], listed = Listed} = Peers) ->
+    remember_names(unknown(names(Nodes) -- Listed, State), Peers);
+remember(Nodes, _, #peers{judged = Judged} = Peers) ->
+    remember_names(names(Nodes) -- Judged, Peers).
+
+unknown(Names, State) ->
+    [Name || Name <- Names, not is_known(Name, State)].
 
 remember_names(Names, #peers{listed = Listed, remembered = Remembered} = Peers) ->
     New = Names -- Listed,
@@ -65,11 +71,11 @@ remembered(#peers{remembered = Remembered}) ->
     Remembered.
 
 %% Whether the function has not forgotten a node. A member that has left is in its state, but not among the peers.
--spec is_known(node(), binary() | none) -> boolean().
+-spec is_known(binary(), binary() | none) -> boolean().
 is_known(_, none) ->
     false;
-is_known(Node, State) ->
-    binary:match(State, <<$", (atom_to_binary(Node))/binary, $">>) =/= nomatch.
+is_known(Name, State) ->
+    binary:match(State, <<$", Name/binary, $">>) =/= nomatch.
 
 -spec listed(peers()) -> [binary()].
 listed(#peers{listed = Listed}) ->

@@ -124,8 +124,8 @@ remember(#{connected := Connected}, #view{intents = Intents} = View) ->
     add_peers([Node || Node <- Connected, maps:get(Node, Intents, none) =:= stays], View).
 
 -spec add_peers([node()], view()) -> view().
-add_peers(Nodes, #view{peers = Peers} = View) ->
-    View#view{peers = rollcall_peers:remember(Nodes, Peers)}.
+add_peers(Nodes, #view{peers = Peers, state = State} = View) ->
+    View#view{peers = rollcall_peers:remember(Nodes, State, Peers)}.
 
 %% Dials
 
@@ -247,7 +247,7 @@ absent_leavers(#{connected := Connected}, #view{intents = Intents, state = State
         Leaver
      || {Node, _} = Leaver <- rollcall_intents:leavers(Intents),
         not lists:member(Node, Connected),
-        rollcall_peers:is_known(Node, State)
+        rollcall_peers:is_known(atom_to_binary(Node), State)
     ].
 
 %% Without a plan the node does not know its peers, so it reports nothing.
