@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
 
 const PACKAGES: Record<string, string> = {
-  erl: 'erlang-base erlang-ssl erlang-public-key erlang-crypto erlang-asn1',
+  erl: 'erlang-base erlang-ssl erlang-public-key erlang-crypto erlang-asn1 erlang-eunit erlang-tools erlang-dev',
   elixir: 'elixir',
   named: 'bind9',
   nsupdate: 'bind9-dnsutils',
