@@ -42,6 +42,10 @@ a_short_lease_is_retried_before_it_expires_test() ->
     Delays = [rollcall_schedule:renewal_retry_delay(5000, 0, {6000, Remaining}) || Remaining <- [4000, 1500, 0]],
     ?assertEqual([1000, 1000, 5000], Delays).
 
+a_plan_cannot_set_a_delay_that_no_timer_takes_test() ->
+    Text = <<"recheck 999999999999999999999999\nstate {}\n">>,
+    ?assertMatch({ok, #{recheck := 86400000}}, rollcall_text:plan(Text)).
+
 %% Repeats a step at each deadline, and returns the times between them.
 delays(0, _, _, _) ->
     [];
