@@ -40,6 +40,9 @@ export type ComparedSettings = Readonly<
   Record<'basename' | 'host' | 'mode' | 'cookie' | 'protocol' | 'port' | 'epmdPort' | 'query', ComparedSetting>
 >
 
+const PROTOCOL = 'distribution protocol (-proto_dist)'
+const FLAG_VARIABLES = ['ERL_AFLAGS', 'ERL_FLAGS', 'ERL_ZFLAGS', 'ELIXIR_ERL_OPTIONS']
+
 /** Compares each setting across the layers. */
 export function compareSettings(layers: SettingLayers): ComparedSettings {
   const node: SettingRule = {
@@ -60,7 +63,7 @@ export function compareSettings(layers: SettingLayers): ComparedSettings {
       variable: 'RELEASE_COOKIE',
       flag: captured(/(?:-setcookie|--cookie) (\S+)/),
     }),
-    protocol: compare(layers, { subject: 'distribution protocol (-proto_dist)', flag: captured(/-proto_dist (\w+)/) }),
+    protocol: compareProtocol(layers),
     port: compare(layers, {
       subject: 'distribution port',
       variable: 'ERL_DIST_PORT',
@@ -77,6 +80,59 @@ function compare(layers: SettingLayers, rule: SettingRule): ComparedSetting {
   const ofContainer = layers.container.map(flagsIn).findLast((flags) => flags.length > 0) ?? []
   const claims = [...assigned.claims, ...ofContainer, ...layers.startup.flatMap(flagsIn)]
   return { claims, warnings: [...assigned.warnings, ...disagreementNotes(rule.subject, claims)] }
+}
+
+/** A `-proto_dist` flag. */
+interface ProtocolClaim extends Claim {
+  /** The variable that holds it, if any. */
+  readonly variable: string | undefined
+}
+
+/**
+ * A platform replaces a flag of its image only by setting the same variable, even to a value without that flag. This
+ * gets a note if the address family changes, because the family decides which addresses a source must list.
+ */
+function compareProtocol({ container, startup }: SettingLayers): ComparedSetting {
+  const warnings: string[] = []
+  let claims: ProtocolClaim[] = []
+  for (const layer of container) {
+    const own = layer.flatMap(protocolsIn)
+    const kept: ProtocolClaim[] = []
+    for (const earlier of claims) {
+      const setter = layer.find((each) => replaces(each, earlier))
+      if (setter === undefined) kept.push(earlier)
+      else if (usesIPv6([earlier]) !== usesIPv6(own)) {
+        const family = usesIPv6(own) ? 'IPv6' : 'IPv4'
+        const previous = usesIPv6(own) ? 'IPv4' : 'IPv6'
+        warnings.push(`${setter.file} overrides the ${PROTOCOL} in ${earlier.file}: ${family} instead of ${previous}.`)
+      }
+    }
+    claims = [...kept, ...own]
+  }
+  claims.push(...startup.flat().flatMap(protocolsIn))
+  return { claims, warnings: [...warnings, ...disagreementNotes(PROTOCOL, claims)] }
+}
+
+/** Whether one of these values of `-proto_dist` is for IPv6. */
+export function usesIPv6(claims: readonly Claim[]): boolean {
+  return claims.some(({ value }) => value?.startsWith('inet6_'))
+}
+
+function protocolsIn({ file, text }: ProjectFile): ProtocolClaim[] {
+  // One ENV line can set several variables.
+  return text.split(/\n| (?=\w+=)/).flatMap((part) => {
+    const value = /-proto_dist (\w+)/.exec(part)?.[1]
+    const variable = FLAG_VARIABLES.find((name) => part.startsWith(`${name}=`))
+    return value === undefined ? [] : { file, value, variable }
+  })
+}
+
+function replaces(file: ProjectFile, { variable }: ProtocolClaim): boolean {
+  if (protocolsIn(file).some((each) => each.variable === variable)) return true
+  if (variable === undefined) return false
+  const value = new RegExp(String.raw`\b${variable}=(.*)`).exec(file.text)?.[1]
+  // A value with a variable or a template may still contain the flag.
+  return value !== undefined && !/\$|\{\{/.test(value)
 }
 
 function followVariable({ container, startup, isUncertain }: SettingLayers, rule: SettingRule): ComparedSetting {

@@ -1,5 +1,5 @@
 // What the settings of a project say about its nodes. Nothing is run, so it cannot tell which branch of a script applies.
-import { type ComparedSettings, compareSettings } from './compare-settings.ts'
+import { type ComparedSettings, compareSettings, usesIPv6 } from './compare-settings.ts'
 import { differ } from './disagreement.ts'
 import type { BeamProject } from './project.ts'
 import type { ProjectFile, ProjectFiles } from './project-files.ts'
@@ -130,7 +130,7 @@ export function readRelease(files: ProjectFiles, project: BeamProject, setup: Co
     names: kindOf(variable('RELEASE_DISTRIBUTION') ?? flag?.kind, host),
     isNameDisputed,
     compared,
-    isIPv6: filesWith(/-proto_dist inet6_/).length > 0,
+    isIPv6: usesIPv6(compared.protocol.claims),
     cookieFiles: filesWith(OWN_COOKIE),
     readsCookie: startedBy === 'mix' || filesWith(PASSED_COOKIE).length > 0,
     syncNodes: [...all, ...project.configs].filter(({ text }) =>

@@ -88,11 +88,48 @@ describe('rollcall init names the files that disagree', () => {
   })
 })
 
+describe('rollcall init, for an image with the IPv6 distribution,', () => {
+  const IMAGE = { ...PHOENIX, Dockerfile: 'ENV LANG=C ERL_AFLAGS="-proto_dist inet6_tcp"' }
+  const IPV4 = '-proto_dist inet_tcp'
+  const platforms = {
+    'compose.yaml': compose({ ERL_AFLAGS: IPV4 }),
+    'app.yaml': deployment('shop', `{ name: ERL_AFLAGS, value: ${IPV4} }`),
+    'fly.toml': `app = "shop"\n[env]\n  ERL_AFLAGS = "${IPV4}"`,
+  }
+  for (const [file, text] of Object.entries(platforms)) {
+    it(`says that ${file} overrides it`, async (t) => {
+      const { output } = await init(t, { ...IMAGE, [file]: text })
+      assert.match(output, new RegExp(`${file}.* overrides the .* in Dockerfile: IPv4 instead of IPv6`))
+      assert.doesNotMatch(output, /disagrees|nodes use IPv6/)
+    })
+  }
+
+  it('asks for AAAA records unless the platform replaces the variable with the flag', async (t) => {
+    for (const [environment, types] of [
+      [{ ERL_AFLAGS: IPV4 }, undefined],
+      [{ ERL_AFLAGS: '+S 2' }, undefined],
+      [{ ERL_AFLAGS: '-proto_dist inet6_tcp +S 2' }, ['AAAA']],
+      [{ ERL_AFLAGS: '${FLAGS}' }, ['AAAA']],
+      [{ ERL_FLAGS: '+S 2' }, ['AAAA']],
+    ]) {
+      const result = await init(t, { ...IMAGE, 'compose.yaml': compose(environment) })
+      assert.deepEqual(sourceOf(result).dns.types, types, JSON.stringify(environment))
+      assert.equal(result.output.includes('overrides'), types === undefined)
+    }
+  })
+
+  it('reports a disagreement if another variable asks for IPv4', async (t) => {
+    const { output } = await init(t, { ...IMAGE, 'compose.yaml': compose({ ERL_FLAGS: IPV4 }) })
+    assert.match(output, /disagrees about the distribution protocol .* in Dockerfile, compose\.yaml/)
+    assert.match(output, /The source assumes IPv6/)
+  })
+})
+
 describe('rollcall init sees no disagreement', () => {
   it('where one file is meant to override the other, or the values can be the same', async (t) => {
     const long = { 'compose.yaml': compose({ RELEASE_DISTRIBUTION: 'name', ERL_AFLAGS: '-proto_dist inet_tcp' }) }
     for (const project of [
-      { ...PHOENIX, ...long, Dockerfile: 'ENV RELEASE_DISTRIBUTION=sname ERL_AFLAGS="-proto_dist inet6_tcp"' },
+      { ...PHOENIX, ...long, Dockerfile: 'ENV RELEASE_DISTRIBUTION=sname' },
       { ...PHOENIX, ...long, [ENV]: 'export RELEASE_DISTRIBUTION="${RELEASE_DISTRIBUTION:-sname}"' },
       { ...PHOENIX, 'compose.yaml': compose({ RELEASE_COOKIE: 'a' }, { env_file: 'env' }), env: 'RELEASE_COOKIE=b' },
       { ...PHOENIX, [ENV]: 'RELEASE_NODE=<%= @release.name %>@$(hostname -i)', [ARGS]: '-name shop@${POD_IP}' },
