@@ -6,6 +6,7 @@ import { basenameOf, hostOf, isLoopback, type NodeName } from '../../core/model/
 import { EPMD_PORT } from '../../beam/epmd/client.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import { epmdOf } from '../../agent/distributions/erlang/diagnosis.ts'
+import { addressLines, NODE_ADDRESS } from '../shared/node-address.ts'
 
 /** How to start a node so that the others can connect to it. */
 export interface StartHelp {
@@ -21,10 +22,6 @@ export interface StartHelp {
 
 // The cookie is a secret, so the help never shows it.
 const COOKIE = '"$RELEASE_COOKIE"'
-// On a dual-stack host, `hostname -i` prints an address of each family, in either order. BusyBox's prints no IPv6 address, so /etc/hosts is read then.
-const OWN_IPV4 = "$(hostname -i | grep -oE '[0-9]+([.][0-9]+){3}' | head -n1)"
-const IPV6_IN_HOSTS = "awk -v h=$(hostname) '$1~/:/ && ($2==h || $3==h) {print $1; exit}' /etc/hosts"
-const OWN_IPV6 = `$(hostname -i 2>/dev/null | tr ' ' '\\n' | grep -m1 : || ${IPV6_IN_HOSTS})`
 
 /** Returns how to start these nodes, with the first one as the example, or undefined if there are none. `isLong` is the cluster's kind of name. */
 export function startHelpFor(
@@ -42,6 +39,7 @@ export function startHelpFor(
     protocol !== 'inet_tcp' && `-proto_dist ${protocol}`,
     beam.tls !== undefined && '-ssl_dist_optfile /etc/mesh/ssl.conf',
   ].filter((flag) => flag !== false)
+  const own = ownHost(host, isLong)
   return {
     nodes,
     variables: {
@@ -52,8 +50,9 @@ export function startHelpFor(
       ...(flags.length > 0 && { ERL_FLAGS: flags.join(' ') }),
     },
     envFile: [
+      ...(own === NODE_ADDRESS ? addressLines() : []),
       `export RELEASE_DISTRIBUTION=${kind}`,
-      `export RELEASE_NODE="${basenameOf(node)}@${ownHost(host, isLong)}"`,
+      `export RELEASE_NODE="${basenameOf(node)}@${own}"`,
     ],
     iex: `iex --${kind} ${node} --cookie ${COOKIE} -S mix`,
     erl: `erl -${kind} ${node} -setcookie ${COOKIE}`,
@@ -63,8 +62,7 @@ export function startHelpFor(
 /** A shell expression for the machine's host, in the same form as in the other nodes' names. */
 function ownHost(host: string, isLong: boolean): string {
   if (isLoopback(host)) return host
-  if (isIP(host) === 6) return OWN_IPV6
-  if (isIP(host) === 4 || host === 'ADDRESS') return OWN_IPV4
+  if (isIP(host) !== 0 || host === 'ADDRESS') return NODE_ADDRESS
   return isLong ? '$(hostname -f)' : '$(hostname -s)'
 }
 

@@ -3,7 +3,7 @@
 // in every environment.
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
-import { namingNotes } from './node-notes.ts'
+import { addressNamingNotes } from './node-notes.ts'
 import type { InitOutput } from './output.ts'
 import { differ } from './project/disagreement.ts'
 import type { BeamProject } from './project/project.ts'
@@ -29,7 +29,6 @@ interface ClientSettings {
   readonly registers: boolean
 }
 
-const OWN_ADDRESS = "$(hostname -i | grep -oE '[0-9]+([.][0-9]+){3}' | head -n1)"
 const POSITION = 'before every child that needs the cluster'
 const NO_REGISTRY = 'Without a registry source, the status is often unknown on this host: docs/guides/health.md#limits.'
 const LINES = { elixir: elixirLines, erlang: erlangLines, gleam: gleamLines }
@@ -146,15 +145,6 @@ function nameNotes(sources: readonly RawConfig[], project: BeamProject, release:
   // The basename may be a variable of the function, or other text that a script would evaluate.
   if (/[^\w-]/.test(basename ?? '')) return [rule, ...current]
   const startedBy = release.startedBy ?? 'mix'
-  // vm.args.src can read a variable, but cannot run a command.
-  const [host, where] =
-    startedBy === 'relx' ? ['${NODE_IP}', 'the address in NODE_IP'] : [OWN_ADDRESS, "the machine's IPv4 address"]
   const releaseName = startedBy === 'mix' ? '<%= @release.name %>' : (project.release ?? 'app')
-  const node = `${basename ?? releaseName}@${host}`
-  return [
-    rule,
-    ...current,
-    `These lines use ${where} as the host.`,
-    ...namingNotes({ kind: 'name', node }, { ...release, startedBy }),
-  ]
+  return [rule, ...current, ...addressNamingNotes(basename ?? releaseName, { ...release, startedBy })]
 }

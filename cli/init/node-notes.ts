@@ -1,8 +1,10 @@
 // The notes on what the nodes themselves need: a name and the cookie, in the form that the project's release reads.
 // If their names vary, the source needs a pattern for them.
+import { addressLines, NODE_ADDRESS } from '../shared/node-address.ts'
 import type { ReleaseSettings } from './project/release.ts'
 import type { Clustering } from './project/clustering.ts'
-import { disagreementNotes } from './project/disagreement.ts'
+import { differ, disagreementNotes } from './project/disagreement.ts'
+import { section } from './report.ts'
 import { isForProduction } from './strategies/choose.ts'
 import { strategyNamed } from './strategies/table.ts'
 import { translate } from './strategies/translate.ts'
@@ -16,22 +18,44 @@ interface WantedName {
   /** With shell variables. */
   readonly node: string
   readonly flags?: readonly string[]
+  /** The lines of a script that set those variables. */
+  readonly setup?: readonly string[]
 }
 
 /** Says how to give the nodes this name, and the cookie in RELEASE_COOKIE. */
-export function namingNotes({ kind, node, flags = [] }: WantedName, { startedBy }: ReleaseSettings): string[] {
-  if (startedBy === undefined) return ['docs/guides/controller.md says how to name the nodes in each language.']
+export function namingNotes(
+  { kind, node, flags = [], setup = [] }: WantedName,
+  { startedBy }: ReleaseSettings,
+): string[] {
+  if (startedBy === undefined) return ['docs/guides/node-names.md says how to name the nodes in each language.']
   if (startedBy === 'mix') {
     const variables = [`export RELEASE_DISTRIBUTION=${kind}`, `export RELEASE_NODE="${node}"`]
     return [
       'In rel/env.sh.eex (mix release.init creates it):',
-      ...indent([...variables, ...(flags.length > 0 ? [exportFlags(flags)] : [])]),
+      ...indent([...setup, ...variables, ...(flags.length > 0 ? [exportFlags(flags)] : [])]),
     ]
   }
   const all = [`-${kind} ${node}`, '-setcookie ${RELEASE_COOKIE}', ...flags]
-  return startedBy === 'relx'
-    ? ['In config/vm.args.src, which is the vm_args_src of the release:', ...indent(all)]
-    : ['In the script that starts the node:', ...indent([exportFlags(all)])]
+  const script = 'In the script that starts the node:'
+  if (startedBy === 'command') return section(script, [...setup, exportFlags(all)])
+  return [...section('In config/vm.args.src, which is the vm_args_src of the release:', all), ...section(script, setup)]
+}
+
+/** Says how to name each node after the address of its machine. */
+export function addressNamingNotes(basename: string, release: ReleaseSettings): string[] {
+  const { startedBy, compared } = release
+  const { claims } = compared.protocol
+  // Only a Mix release tells the lines where its vm.args is.
+  const lines = addressLines(startedBy === 'mix' || differ(claims) ? undefined : claims[0]?.value)
+  // vm.args.src can read a variable, but cannot run a command.
+  const wanted: WantedName =
+    startedBy === 'relx'
+      ? { kind: 'name', node: `${basename}@\${NODE_IP}`, setup: [...lines, `export NODE_IP="${NODE_ADDRESS}"`] }
+      : { kind: 'name', node: `${basename}@${NODE_ADDRESS}`, setup: lines }
+  return [
+    "These lines use the machine's address as the host. Put them after any line that exports flags for erl.",
+    ...namingNotes(wanted, release),
+  ]
 }
 
 /** Says where the nodes get their cookie from, unless that is RELEASE_COOKIE, which rollcall reads too. */

@@ -85,8 +85,8 @@ test('the sidecar of docs/guides/aws.md does not stop the task when it exits, an
   const page = await guide('aws')
   const { essential, restartPolicy, command } = JSON.parse(blocks(page, 'json').at(-1) ?? '')
   assert.deepEqual([essential, restartPolicy.enabled], [false, true])
-  const [, node] = /export RELEASE_NODE="(.*)"/.exec(page) ?? []
-  assert.equal(command.at(-1), `RELEASE_NODE=${node} exec rollcall agent`)
+  const [, host] = /export RELEASE_NODE=".*@(.*)"/.exec(await guide('node-names')) ?? []
+  assert.equal(command.at(-1), `. /node-address.sh && RELEASE_NODE=shop@${host} exec rollcall agent`)
 })
 
 test('the Cloud Run command gives the server each variable that it and its config read', async () => {

@@ -36,7 +36,8 @@ async function buildRelease(name: string, page?: string, vmArgs = ''): Promise<s
   await mix('release.init')
   if (page !== undefined) {
     const lines = blocks(page, 'sh').filter((block) => /export RELEASE_NODE|ROLLCALL_CONTROLLER/.test(block))
-    await appendFile(join(cwd, 'rel/env.sh.eex'), lines.join(''))
+    const naming = page.includes('(node-names.md)') ? blocks(await guide('node-names'), 'sh') : []
+    await appendFile(join(cwd, 'rel/env.sh.eex'), [...naming, ...lines].join(''))
   }
   await appendFile(join(cwd, 'rel/vm.args.eex'), vmArgs)
   await mix('release', '--path', 'app')

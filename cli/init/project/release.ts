@@ -78,7 +78,7 @@ const UNUSUAL: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /(\$\(|`) ?hostname -[iI] ?[)`]/,
-    'uses hostname -i, which prints two addresses on a dual-stack host. See docs/guides/controller.md.',
+    'uses hostname -i, which prints two addresses on a dual-stack host. See docs/guides/node-names.md.',
   ],
 ]
 const OWN_COOKIE = /(\bRELEASE_COOKIE=|-setcookie |--cookie )(?!\$[({]?RELEASE_COOKIE\b)|\bcookie: /

@@ -38,7 +38,7 @@ function valueAt(text: string, index: number): string {
 }
 
 /**
- * Whether the host in a node name is the address of its machine: `$(POD_IP)` in a manifest, `${POD_IP}` or
+ * Whether the host in a node name is the address of its machine: `$(POD_IP)` in a manifest, `${POD_IP}`, `$node_ip` or
  * `$(hostname -i)` in a script.
  */
 export function isOwnAddress(host: string): boolean {

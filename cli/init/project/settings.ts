@@ -1,6 +1,7 @@
 // The settings of the distribution can stand in vm.args, a script, a Dockerfile or the environment that a platform defines. This turns each of
 // these into the same plain text, `NAME=value` and `-flag value`, which release.ts searches.
 import { posix } from 'node:path'
+import { addressLines } from '../../shared/node-address.ts'
 import type { ProjectFile, ProjectFiles } from './project-files.ts'
 
 /** Environment variables by name. A value is undefined if it comes from elsewhere, such as a secret. */
@@ -10,16 +11,25 @@ const DOCKERFILE = /^(Docker|Container)file([.-](prod|production|release))?$/
 const SCRIPT_SEARCH = { depth: 2, skip: ['node_modules', 'deps', '_build'] }
 // An image starts one script, or two.
 const MAX_SCRIPTS = 10
+const SHELL_COMMENT = /(^|[ \t])#.*/gm
+// Their conditions and their IPv6 flag depend on the machine, and say nothing about the project.
+const ADDRESS_LINES: ReadonlySet<string> = new Set(addressLines().map((line) => plainText(line, SHELL_COMMENT).trim()))
 
-/** A script or an arguments file, without comments, quotes and extra spaces, and with its continued lines joined. */
+/** A script or an arguments file as plain text, without the lines that `init` prints to find the node's address. */
 export function plainSettings({ file, text }: ProjectFile): ProjectFile {
-  const comment = /\.config(\.src)?$/.test(file) ? /%.*/g : /(^|[ \t])#.*/gm
-  const plain = text
+  const comment = /\.config(\.src)?$/.test(file) ? /%.*/g : SHELL_COMMENT
+  const lines = plainText(text, comment).split('\n')
+  const own = text.includes('node_addresses') ? lines.filter((line) => !ADDRESS_LINES.has(line.trim())) : lines
+  return { file, text: own.join('\n') }
+}
+
+/** Removes comments, quotes and extra spaces, and joins continued lines. */
+function plainText(text: string, comment: RegExp): string {
+  return text
     .replaceAll(comment, '')
     .replaceAll('\\\n', ' ')
     .replaceAll(/["'\\]/g, '')
     .replaceAll(/[ \t]+/g, ' ')
-  return { file, text: plain }
 }
 
 /** The variables and commands that a platform gives to a container. `file` says where they are defined. */

@@ -115,7 +115,7 @@ test('a node that cannot join gets the settings to start it with', () => {
   const settings = [
     'RELEASE_DISTRIBUTION=name',
     'RELEASE_NODE=app@10.0.0.5',
-    'RELEASE_NODE="app@$(hostname -i | ',
+    'RELEASE_NODE="app@$node_ip"',
     'iex --name app@10.0.0.5',
     'erl -name app@10.0.0.5',
   ]

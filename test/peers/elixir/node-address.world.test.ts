@@ -1,0 +1,53 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { namingScript, withHostname, workerNotes } from '../../cli/init/machines.ts'
+import { PHOENIX } from '../../cli/init/projects.ts'
+import { createNetwork, missingNamespaces } from '../../support/namespaces.ts'
+import { missingReleases } from '../../support/otp.ts'
+import { until } from '../../support/until.ts'
+import { startEpmd } from '../erlang/erlang.ts'
+import { buildRelease, ELIXIR_OTP, type ReleaseOptions } from './releases.ts'
+
+const APP = `
+  defmodule App do
+    use Application
+
+    def start(_type, _args) do
+      IO.puts("started")
+      Supervisor.start_link([], strategy: :one_for_one)
+    end
+  end`
+
+for (const family of [4, 6] as const) {
+  test(`releases with the printed names connect on hosts with only IPv${family}, whose hostname maps to loopback`, {
+    skip: missingReleases([ELIXIR_OTP], 'elixir') || missingNamespaces(),
+    timeout: 300_000,
+  }, async (t) => {
+    const release = await buildRelease(APP, [], { envScript: namingScript(await workerNotes(t, PHOENIX)) })
+    const network = createNetwork(2, family)
+    t.after(() => release.remove().finally(() => network.remove()))
+    const machines = await Promise.all(
+      network.hosts.map(async ({ enter }): Promise<ReleaseOptions> => {
+        const epmd = await startEpmd({ port: 4369, enter })
+        t.after(() => epmd.stop())
+        const options = { node: '', cookie: 'of-this-test', enter: [...enter, ...(await withHostname(t))] }
+        const { lines } = release.run(options)
+        await until('the app to start', () => lines.includes('started'), { hint: () => lines.join('\n') })
+        return options
+      }),
+    )
+
+    const [first, second] = network.hosts.map(({ address }) => `app@${address}`)
+    const rpc = release.run(machines[0], ['rpc', `IO.puts("#{node()} #{Node.connect(:"${second}")}")`])
+    await rpc.ended
+    assert.deepEqual(rpc.lines, [`${first} true`])
+
+    const remote = release.run(machines[1], ['remote'])
+    async function hasRemoteShell(): Promise<boolean> {
+      const { lines, ended } = release.run(machines[1], ['rpc', 'IO.inspect(Node.list(:hidden))'])
+      await ended
+      return lines.some((line) => line.includes('"rem-'))
+    }
+    await until('a remote shell', hasRemoteShell, { hint: () => remote.lines.join('\n') })
+  })
+}
