@@ -51,6 +51,8 @@ export const registeredDocumentSchema = z.object({
   /** The lease TTL in ms. Renew the lease every third of that time. */
   ttlMs: z.number(),
   revision: z.string(),
+  /** Set if another running node has this name. core/api/claimants.ts describes its fields. */
+  duplicate: z.optional(z.object({ lasting: z.boolean(), pauseMs: z.number() })),
 })
 
 /** The response to `GET /v1/topologies`: names, source ids and last outcomes, but no node names. */

@@ -10,6 +10,15 @@ import { RollcallError } from '../common/error.ts'
 import { type HealthReport, isAtRest, receiveReport, type StoredReport } from '../health/report.ts'
 import { byName, type Member } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
+import {
+  addClaim,
+  areComparable,
+  type Claimant,
+  type DuplicateNotice,
+  duplicateOf,
+  liveClaimants,
+  noticeFor,
+} from './claimants.ts'
 
 /** What a node sends when it registers or renews its lease. */
 export interface Claim {
@@ -20,7 +29,8 @@ export interface Claim {
   readonly by?: string | undefined
   /** The requested TTL in ms. If absent or longer than the registry's TTL, the registry's applies. */
   readonly ttlMs?: number | undefined
-  readonly status?: Member['status'] | undefined
+  /** With `replaced`, the node only says that it still runs, and leaves the lease to the id that holds it. */
+  readonly status?: Member['status'] | 'replaced' | undefined
   readonly address?: Member['address'] | undefined
   readonly meta?: Member['meta'] | undefined
   readonly report?: HealthReport | undefined
@@ -42,6 +52,8 @@ export interface Lease {
   readonly left?: true
   /** The last report of this incarnation. It is not part of `member`, so it changes no list and no revision. */
   readonly report?: StoredReport | undefined
+  /** Present while more than one id has recently registered under this name. Versions before 0.5.0 ignore it. */
+  readonly claimants?: readonly Claimant[] | undefined
 }
 
 /** What a store keeps about its own time, as plain JSON. Leases run only while nodes can reach the registry to renew them. */
@@ -66,6 +78,8 @@ export interface RegistryInstant {
 export interface LeaseChange {
   readonly ttlMs: number
   readonly write?: { readonly lease: Lease; readonly clock: RegistryClock }
+  /** Set if another running node has the claim's name. */
+  readonly duplicate?: DuplicateNotice | undefined
 }
 
 /** Whether the list of registered nodes is complete. */
@@ -84,7 +98,7 @@ export function startClock(now: number): RegistryClock {
  * `left` if the node has deregistered with this id.
  */
 export function claim(given: Claim, current: Lease | undefined, at: RegistryInstant): LeaseChange {
-  const { node, id, by } = given
+  const { node, id, status, report } = given
   const ttlMs = Math.max(MIN_TTL_MS, Math.min(given.ttlMs ?? at.ttlMs, at.ttlMs))
   const alive = current !== undefined && remainingMs(current, at) > 0 ? current : undefined
   if (alive?.left === true && alive.member.id === id) {
@@ -93,19 +107,62 @@ export function claim(given: Claim, current: Lease | undefined, at: RegistryInst
       `${node} has already deregistered with this id. Use a new id each time the node starts.`,
     )
   }
-  const member = memberOf(given)
-  const isSame =
-    alive !== undefined && alive.left === undefined && JSON.stringify(alive.member) === JSON.stringify(member)
-  // A skipped renewal at most doubles the time between two writes, which must stay below half a TTL: see `isIdle`.
-  const isRecent = isSame && alive.ttlMs === ttlMs && remainingMs(alive, at) > (ttlMs * 3) / 4
-  if (isRecent && !addsReport(given, alive, at.now)) return { ttlMs }
+  const held = alive?.left ? undefined : alive
+  const isReplaced = status === 'replaced'
+  if (held && isReplaced && !areComparable(held.member.id, id)) return { ttlMs }
+  if (held?.ttlMs === ttlMs && isRedundant(given, held, at)) return { ttlMs }
+
+  const own = { id, at: at.now, ttlMs, hasPeers: hasPeers(report) }
+  const before = claimantsOf(held, at.now)
+  const claimants = addClaim(before, own, isReplaced)
+  const duplicate = noticeFor(own, claimants)
+  const holder = claimants.find((each) => each.id === held?.member.id && each.id !== id)
+  // Each change of the id makes all nodes plan again, so between duplicates the lease moves only to the one with peers.
+  const isKnownDuplicate = duplicate !== undefined && before.some((each) => each.id === id)
+  const keepsHolder = holder && (isReplaced || (isKnownDuplicate && (holder.hasPeers || !own.hasPeers)))
+  const content = held && keepsHolder ? held : contentOf(given, held, { now: at.now, ttlMs })
   const clock = advance(at)
-  const own = alive?.member.id === id ? alive : undefined
-  const since = own === undefined ? at.now : own.since
-  const earlier = own?.report && at.now - own.report.at <= ttlMs ? own.report : undefined
-  const report = given.report === undefined ? own?.report : receiveReport(given.report, earlier, at.now)
-  const times = { since, ttlMs, expiresAt: at.now + ttlMs, extendedMs: clock.extendedMs }
-  return { ttlMs, write: { lease: { member, ...times, ...(by && { by }), ...(report && { report }) }, clock } }
+  const lease = withClaimants({ ...content, ttlMs, expiresAt: at.now + ttlMs, extendedMs: clock.extendedMs }, claimants)
+  return { ttlMs, write: { lease, clock }, ...(duplicate && { duplicate }) }
+}
+
+/** A skipped renewal at most doubles the time between two writes, which must stay below half a TTL: see `isIdle`. */
+function isRedundant(given: Claim, held: Lease, at: RegistryInstant): boolean {
+  return (
+    remainingMs(held, at) > (held.ttlMs * 3) / 4 &&
+    JSON.stringify(held.member) === JSON.stringify(memberOf(given)) &&
+    !addsReport(given, held, at.now) &&
+    !held.claimants?.some(({ overlapSince }) => overlapSince !== undefined)
+  )
+}
+
+/** The part of a lease that describes its holder, after that holder's claim. */
+function contentOf(
+  given: Claim,
+  held: Lease | undefined,
+  { now, ttlMs }: { now: number; ttlMs: number },
+): Pick<Lease, 'member' | 'since' | 'by' | 'report'> {
+  const { id, by } = given
+  const own = held?.member.id === id ? held : undefined
+  const since = own === undefined ? now : own.since
+  const earlier = own?.report && now - own.report.at <= ttlMs ? own.report : undefined
+  const report = given.report === undefined ? own?.report : receiveReport(given.report, earlier, now)
+  return { member: memberOf(given), since, ...(by && { by }), ...(report && { report }) }
+}
+
+/** The ids that may be running under a lease's name, oldest first. */
+export function claimantsOf(lease: Lease | undefined, now: number): Claimant[] {
+  if (lease === undefined || lease.left) return []
+  const { member, expiresAt, ttlMs, report, claimants } = lease
+  return liveClaimants(claimants ?? [{ id: member.id, at: expiresAt - ttlMs, ttlMs, hasPeers: hasPeers(report) }], now)
+}
+
+function withClaimants({ claimants: _before, ...lease }: Lease, claimants: readonly Claimant[]): Lease {
+  return claimants.length > 1 ? { ...lease, claimants } : lease
+}
+
+function hasPeers(report: HealthReport | undefined): boolean {
+  return (report?.connected ?? 0) > 0
 }
 
 /** Whether a claim's report is worth a write of its own. A report counts for one TTL. */
@@ -115,12 +172,13 @@ function addsReport({ report }: Claim, { report: stored, ttlMs }: Lease, now: nu
 
 /** Returns the member that a claim describes. */
 export function memberOf({ node, status = 'up', id, address, meta }: Claim): Lease['member'] {
-  return { node, status, id, ...(address && { address }), ...(meta && { meta }) }
+  const listed = status === 'replaced' ? 'up' : status
+  return { node, status: listed, id, ...(address && { address }), ...(meta && { meta }) }
 }
 
 /**
  * Ends a node's lease and leaves a tombstone. There is nothing to write if the node is unknown or has already deregistered. Throws `replaced` if
- * a newer incarnation holds the lease.
+ * a newer incarnation holds the lease. If another node runs under the name, that one keeps or gets the lease.
  */
 export function release(
   { node, id }: Pick<Claim, 'node' | 'id'>,
@@ -128,6 +186,8 @@ export function release(
   at: RegistryInstant,
 ): LeaseChange {
   if (current === undefined || remainingMs(current, at) <= 0) return { ttlMs: at.ttlMs }
+  const remaining = withoutDuplicate(id, current, at.now)
+  if (remaining !== undefined) return { ttlMs: current.ttlMs, write: { lease: remaining, clock: advance(at) } }
   if (current.member.id !== id) {
     throw new RollcallError('replaced', `${node} has restarted and is now registered with a different id.`)
   }
@@ -139,6 +199,20 @@ export function release(
     ttlMs: current.ttlMs,
     write: { lease: { ...current, member, expiresAt, extendedMs: clock.extendedMs, left: true }, clock },
   }
+}
+
+/** The lease after one of several running nodes has left. A tombstone would take the others out of the cluster. */
+function withoutDuplicate(id: string, current: Lease, now: number): Lease | undefined {
+  const claimants = claimantsOf(current, now)
+  const others = claimants.filter((each) => each.id !== id)
+  const successor = others.at(-1)
+  if (successor === undefined || others.length === claimants.length) return undefined
+  const isDuplicate = duplicateOf(claimants) !== undefined
+  if (current.member.id !== id) return isDuplicate ? withClaimants(current, others) : undefined
+  // After a plain restart, the older ids have stopped.
+  if (!isDuplicate && successor !== claimants.at(-1)) return undefined
+  const member = { ...current.member, status: 'up' as const, id: successor.id }
+  return withClaimants({ ...current, member, since: now, report: undefined }, others)
 }
 
 /**

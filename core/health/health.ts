@@ -3,11 +3,12 @@
 //
 // Invariant: `connected` needs a complete list of members, and from each of them a current report that has all its
 // peers. Whatever else is not a fault is `unknown`.
+import type { Duplicate } from '../api/claimants.ts'
 import type { Member, Observation } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
 import { faultsOf } from './faults.ts'
 import { type Gap, gapsOf, type Reporter } from './gaps.ts'
-import { describeUnknown, describeFaults, type UnknownCode, type HealthReason } from './reasons.ts'
+import { describeDuplicates, describeUnknown, describeFaults, type UnknownCode, type HealthReason } from './reasons.ts'
 import type { DisconnectCount, MissingPeer, StoredReport } from './report.ts'
 
 /** The statuses of a cluster. */
@@ -32,6 +33,7 @@ export interface HealthInput {
   /** The merged outcome of the sources. */
   readonly outcome: Observation['outcome']
   readonly reportOf: (node: NodeName) => KeptReport | undefined
+  readonly duplicateOf?: ((node: NodeName) => Duplicate | undefined) | undefined
   /** Whether the topology's mesh is partial. A sidecar has its own setting, which its report has. */
   readonly isPartial: boolean
   /** The topology's `minPeers`, if it is set. */
@@ -69,22 +71,33 @@ interface ReportSummary extends Pick<StoredReport, 'version' | 'connected' | 'ex
 
 /** Derives the health of a cluster, in time linear in the number of members. */
 export function deriveHealth(input: HealthInput): Health {
-  const { members, reportOf, now } = input
+  const { members, reportOf, duplicateOf, now } = input
   const names = new Set(members.filter(({ status }) => status === 'up').map(({ node }) => node))
   const current = reportersOf(names, input)
-  const gaps = gapsOf(names, current)
+  const duplicates = new Set([...names].filter((node) => duplicateOf?.(node)))
+  const { lasting = [], recent = [] } = Object.groupBy(duplicates, (node) =>
+    duplicateOf?.(node)?.lasting ? 'lasting' : 'recent',
+  )
+  // The name explains these gaps, and its report may be from either node.
+  const gaps = gapsOf(names, current).filter(({ from, to }) => !duplicates.has(from) && !duplicates.has(to))
   const confirmed = gaps.filter(({ isFault }) => isFault)
   const faults = faultsOf(names, current, confirmed)
-  const faultReasons = describeFaults(faults, confirmed)
+  const faultReasons = [...describeDuplicates(lasting, true), ...describeFaults(faults, confirmed)]
   const faulty = new Set(faultReasons.flatMap(({ nodes }) => nodes))
   const { reporters } = faults
   const unknown = findUnknown(names, { reporters, gaps, faulty, placed: new Set(faults.sides.flat()), reportOf })
-  const reasons = [...faultReasons, ...describeList(names.size, input), ...describeUnknown(unknown)]
+  for (const node of recent) unknown.delete(node)
+  const reasons = [
+    ...faultReasons,
+    ...describeDuplicates(recent, false),
+    ...describeList(names.size, input),
+    ...describeUnknown(unknown),
+  ]
   const isPartial = input.isPartial || [...current.values()].some(({ partial }) => partial)
 
   function statusOf(node: NodeName): Health['status'] {
     if (faulty.has(node)) return 'degraded'
-    return unknown.has(node) ? 'unknown' : 'connected'
+    return unknown.has(node) || duplicates.has(node) ? 'unknown' : 'connected'
   }
 
   function memberHealth({ node, status }: Member): MemberHealth {

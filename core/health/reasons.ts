@@ -1,4 +1,5 @@
 // The reasons why a cluster is not known to be connected, each as one sentence.
+import { DUPLICATE_ADVICE } from '../api/claimants.ts'
 import { listNames } from '../common/excerpt.ts'
 import type { NodeName } from '../model/node-name.ts'
 import type { Faults } from './faults.ts'
@@ -9,6 +10,7 @@ export interface HealthReason {
   readonly code:
     | 'node_out'
     | 'split'
+    | 'duplicate_name'
     | 'pair_apart'
     | 'no_members'
     | 'too_few_members'
@@ -85,6 +87,14 @@ function errorOf(gaps: readonly Gap[] = []): string | undefined {
   const byCode = Map.groupBy(failed, ({ code }) => code)
   const [[code] = []] = [...byCode].sort(([, a], [, b]) => b.length - a.length)
   return code
+}
+
+/** Describes the names that several running nodes have. */
+export function describeDuplicates(nodes: readonly NodeName[], isLasting: boolean): HealthReason[] {
+  if (nodes.length === 0) return []
+  const fact = `More than one running node is named ${listNames(nodes)}`
+  const deploy = isLasting ? '' : ', which a deploy can explain for a minute'
+  return [{ code: 'duplicate_name', message: `${fact}${deploy}. ${DUPLICATE_ADVICE}`, nodes }]
 }
 
 /** Why the health of a member is unknown. */

@@ -303,7 +303,9 @@ function registered(description: string): object {
     content: {
       'application/json': { schema: either },
       ...text(
-        '"ttl MS", the lease duration. With revision=true, also "revision REVISION": request a plan if the last one has another.',
+        '"ttl MS", the lease duration. With revision=true, also "revision REVISION": request a plan if the last one has another. ' +
+          '"duplicate yes|no MS" follows if another running node has this name: whether that has outlasted a deploy, ' +
+          'and for how long this node should dial nobody while it has no peer. JSON has both in duplicate.',
       ),
     },
   }

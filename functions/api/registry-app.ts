@@ -1,7 +1,6 @@
 // The optional half of the HTTP API: registration, long polling, and forwarding to the instance that owns a topology (a Durable Object).
 // `buildReadOnlyApp` replaces it with a stub.
 import type { TopologyConfig } from '../../core/config/config.ts'
-import type { KeptReport } from '../../core/health/health.ts'
 import { parseDuration } from '../../core/schema/duration.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { type Authorized, type RequestContext, MEMBER_ROUTE, type Owner, NO_WAIT_HEADERS } from './context.ts'
@@ -25,8 +24,8 @@ export interface RegistryApp {
   waitForChange(c: RequestContext, cache: TopologyCache): object | undefined | Promise<undefined>
   /** The times of each registered node, if the topology has a registry. */
   leasesOf(cache: TopologyCache): Registry['leases'] | undefined
-  /** The report in a node's lease. */
-  readonly reportOf: (cache: TopologyCache, node: string) => KeptReport | undefined
+  /** The topology's registry, if it has one. */
+  readonly registryOf: (cache: TopologyCache) => Registry | undefined
   /** The number of open long polls. */
   waitingFor(cache: TopologyCache): number
   /** Forwards the request to the topology's owner. Returns undefined if this app serves the topology itself. */
@@ -100,7 +99,7 @@ export function createRegistryApp(
     },
 
     leasesOf: ({ topology }) => registries.get(topology)?.leases,
-    reportOf: ({ topology }, node) => registries.get(topology)?.reportOf(node),
+    registryOf: ({ topology }) => registries.get(topology),
     waitingFor: (cache) => waiters.get(cache)?.count() ?? 0,
 
     forward(c, topology) {

@@ -42,6 +42,8 @@ export interface RegistryParts {
 /** The change that a request asks for. */
 type Write = (registry: Registry) => Promise<RegisteredNode>
 
+type Grant = Omit<RegisteredNode, 'update'>
+
 // Each start of a node makes a new id. These characters need no escaping in a log or a query string.
 const idSchema = z
   .string()
@@ -51,7 +53,8 @@ const idSchema = z
 export const registrationSchema = z.object({
   id: idSchema,
   ttlMs: z.optional(z.number().check(z.gt(0))),
-  status: z.optional(memberSchema.shape.status),
+  /** A function before 0.5.0 refuses `replaced`, and so never takes it for a claim to the lease. */
+  status: z.optional(z.enum(['up', 'leaving', 'replaced'])),
   address: memberSchema.shape.address,
   meta: memberSchema.shape.meta,
   /** It is validated separately, so that a bad one does not cost the node its lease. */
@@ -75,22 +78,23 @@ export function createRegistryRoutes(parts: RegistryParts) {
   const { registries, refreshed, current, enqueue, counters } = parts
   const { now, log } = parts.context
 
-  /** Returns the lease's TTL. A write that outlasts the deadline continues, and still reaches the cache or the log. */
-  async function awaitWrite(cache: TopologyCache, source: string, write: Promise<RegisteredNode>): Promise<number> {
-    const cached = write.then(({ ttlMs, update }) => {
+  /** A write that outlasts the deadline continues, and still reaches the cache or the log. */
+  async function awaitWrite(cache: TopologyCache, source: string, write: Promise<RegisteredNode>): Promise<Grant> {
+    const cached = write.then(({ update, ...grant }) => {
       if (update !== undefined) cache.put(source, update)
-      return ttlMs
+      return grant
     })
-    const ttlMs = await waitAtMost(DEADLINE_MS, cached)
-    if (ttlMs !== undefined) return ttlMs
+    const grant = await waitAtMost(DEADLINE_MS, cached)
+    if (grant !== undefined) return grant
     cached.catch((err: unknown) => log.error({ topology: cache.topology, err }, 'registry write failed'))
     throw problem('store_unavailable', `The registry's store did not respond within ${DEADLINE_MS} ms. See the log.`)
   }
 
   /** Succeeds even if every source fails, because the lease is stored. */
-  function leaseWithRevision(ttlMs: number, cache: TopologyCache): Reply {
+  function leaseWithRevision({ ttlMs, duplicate }: Grant, cache: TopologyCache): Reply {
     const snapshot = cache.snapshot()
-    const text = lineOf('ttl', String(ttlMs)) + lineOf('revision', planRevisionOf(cache))
+    const notice = duplicate ? lineOf('duplicate', duplicate.lasting ? 'yes' : 'no', String(duplicate.pauseMs)) : ''
+    const text = lineOf('ttl', String(ttlMs)) + lineOf('revision', planRevisionOf(cache)) + notice
     return ok(text, { ...UNCACHED, ...PLAIN, ...(snapshot && agesOf(snapshot, now())) })
   }
 
@@ -107,16 +111,17 @@ export function createRegistryRoutes(parts: RegistryParts) {
     authorize(caller, { verb: 'register', node })
     const write = await readRequest(node)
     const startedAt = now()
-    const ttlMs = await awaitWrite(cache, registry.id, write(registry))
+    const grant = await awaitWrite(cache, registry.id, write(registry))
+    const { ttlMs } = grant
     const isText = prefersText(c.req.header('accept'))
     // Clients before 0.5.0 accept only this one line. It needs no source.
     if (isText && c.req.query('revision') !== 'true') return ok(lineOf('ttl', String(ttlMs)), { ...UNCACHED, ...PLAIN })
     await refreshed(c, cache, { spentMs: Math.max(0, now() - startedAt) })
-    if (isText) return leaseWithRevision(ttlMs, cache)
+    if (isText) return leaseWithRevision(grant, cache)
     const { snapshot, time, headers } = current(cache)
     // A server may ignore a preference (RFC 7240, section 2), and this one must not replace the `read` scope.
     if (preferredReturn(c) !== 'representation' || !caller.verbs.includes('read')) {
-      return { status: 200, headers: UNCACHED, body: JSON.stringify({ ttlMs, revision: snapshot.revision }) }
+      return { status: 200, headers: UNCACHED, body: JSON.stringify({ ...grant, revision: snapshot.revision }) }
     }
     // The ETag belongs to the member list, which has another URL: RFC 9110, section 8.7. Clients of the first release use it for long polling.
     const location = new URL('.', c.req.url).pathname.slice(0, -1)
@@ -124,7 +129,7 @@ export function createRegistryRoutes(parts: RegistryParts) {
     return {
       status: 200,
       headers: { ...headers, ...UNCACHED, ...representation },
-      body: `{"ttlMs":${ttlMs},${snapshot.render(time).slice(1)}`,
+      body: `${JSON.stringify(grant).slice(0, -1)},${snapshot.render(time).slice(1)}`,
     }
   }
 

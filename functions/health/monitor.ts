@@ -1,11 +1,12 @@
 // The health of each topology, as this instance knows it. The route, the page, the metrics and the log all read it
 // here. It queries no source and no store, and nothing else in the function depends on a report.
-import { type Health, deriveHealth, type KeptReport } from '../../core/health/health.ts'
+import { type Health, deriveHealth } from '../../core/health/health.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { CachedSource } from '../cache/cached-source.ts'
 import type { SavedState } from '../cache/saved-state.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
+import type { Registry } from '../registry/registry.ts'
 import { createPlanReports, type PlanReports, readReport } from './reports.ts'
 
 /** What an app does with the health of its topologies. */
@@ -18,7 +19,7 @@ export interface HealthMonitor {
 }
 
 interface MonitorOptions {
-  readonly leaseReportOf: (cache: TopologyCache, node: NodeName) => KeptReport | undefined
+  readonly registryOf: (cache: TopologyCache) => Registry | undefined
   readonly now: () => number
   readonly log: Log
   /** Whether to log a warning once a minute while a cluster is degraded, for a host that cannot be scraped. */
@@ -30,7 +31,7 @@ const CHECK_INTERVAL_MS = 10_000
 const WARNING_INTERVAL_MS = 60_000
 
 /** Creates the monitor of one app. */
-export function createHealthMonitor({ leaseReportOf, now, log, warns, saved }: MonitorOptions): HealthMonitor {
+export function createHealthMonitor({ registryOf, now, log, warns, saved }: MonitorOptions): HealthMonitor {
   const planReports = new Map<TopologyCache, PlanReports>()
   // The first check waits too, so that it does not slow a cold start. An app with saved state may not last that long.
   const createdAt = saved ? -Infinity : now()
@@ -72,10 +73,12 @@ export function createHealthMonitor({ leaseReportOf, now, log, warns, saved }: M
     const outcomes = cache.sources.map((source) => (isOutdated(source, cache) ? 'partial' : source.last()?.outcome))
     const [outcome = 'complete', ...others] = new Set(outcomes.map((each) => each ?? 'failed'))
     const kept = reportsOf(cache)
+    const registry = registryOf(cache)
     return deriveHealth({
       members: snapshot?.members ?? [],
       outcome: others.length === 0 ? outcome : 'partial',
-      reportOf: (node) => leaseReportOf(cache, node) ?? kept.reportOf(node),
+      reportOf: (node) => registry?.reportOf(node) ?? kept.reportOf(node),
+      duplicateOf: registry?.duplicateOf,
       isPartial: (cache.config.mesh ?? 'full') !== 'full',
       minPeers: cache.config.policy.minPeers,
       now: now(),

@@ -1,10 +1,12 @@
-// The reports in the leases of a registry, so that the health needs no read of its own from the store.
-import type { Lease } from '../../core/api/lease.ts'
+// The reports and duplicate names in a registry's leases, so that the health needs no read of its own from the store.
+import { type Duplicate, duplicateOf } from '../../core/api/claimants.ts'
+import { claimantsOf, type Lease } from '../../core/api/lease.ts'
 import type { KeptReport } from '../../core/health/health.ts'
 
 /** The leases that this instance has last read or written. */
 export interface LeaseReports {
   readonly reportOf: (node: string) => KeptReport | undefined
+  readonly duplicateOf: (node: string, now: number) => Duplicate | undefined
   written(lease: Lease): void
   /** Starts a read of the store. Call the result with the leases that it has returned. */
   reread(): (leases: readonly Lease[]) => void
@@ -21,6 +23,11 @@ export function createLeaseReports(intervalMs: () => number): LeaseReports {
       const { report, ttlMs = 0 } = known.get(node)?.lease ?? {}
       // A renewal at another instance shows only after the next read.
       return report && { report, until: report.at + ttlMs + intervalMs() }
+    },
+
+    duplicateOf(node, now) {
+      const lease = known.get(node)?.lease
+      return lease?.claimants && duplicateOf(claimantsOf(lease, now))
     },
 
     written: (lease) => void known.set(lease.member.node, { lease, read: reads }),

@@ -1,6 +1,7 @@
 // The registry: a source whose nodes register themselves and hold a lease, which they renew. The rules for leases are pure functions in
 // core/api/lease.ts. This file applies them to a store (stores/) and enforces the quota.
 import { RollcallError } from '../../core/common/error.ts'
+import type { Duplicate, DuplicateNotice } from '../../core/api/claimants.ts'
 import {
   type Claim,
   claim,
@@ -33,6 +34,8 @@ export interface Registry {
   readonly leases: ReadonlyMap<string, Pick<Member, 'since' | 'ends'>>
   /** The report in a node's lease, as this instance has last read or written it. */
   readonly reportOf: (node: string) => KeptReport | undefined
+  /** Set if several running nodes have this name. */
+  readonly duplicateOf: (node: string) => Duplicate | undefined
   /**
    * Registers a node or renews its lease, for a token that may have `maxNodes` nodes here. Throws `left`, `registry_full` or
    * `store_unavailable`.
@@ -48,6 +51,7 @@ export interface RegisteredNode {
   readonly ttlMs: number
   /** The registered member and the registry's outcome, if the list of members has changed. */
   readonly update?: MemberInput
+  readonly duplicate?: DuplicateNotice
 }
 
 /** The options of {@link createRegistry}. */
@@ -154,16 +158,21 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   async function change(node: string, decide: Decide): Promise<RegisteredNode> {
     let before: Lease | undefined
     const store = await opened()
-    const { ttlMs: grantedMs, write } = await store.change(node, (current, clock) => {
+    const {
+      ttlMs: grantedMs,
+      write,
+      duplicate,
+    } = await store.change(node, (current, clock) => {
       before = current !== undefined && remainingMs(current, { clock, now: now(), ttlMs }) > 0 ? current : undefined
       return decide(current, clock)
     })
     if (write === undefined) return { ttlMs: grantedMs }
     recordTimes(write.lease, write.clock, now())
     reports.written(write.lease)
-    if (JSON.stringify(before?.member) === JSON.stringify(write.lease.member)) return { ttlMs: grantedMs }
+    const granted = { ttlMs: grantedMs, ...(duplicate && { duplicate }) }
+    if (JSON.stringify(before?.member) === JSON.stringify(write.lease.member)) return granted
     return {
-      ttlMs: grantedMs,
+      ...granted,
       update: { member: write.lease.member, ...outcomeAt({ clock: write.clock, now: now(), ttlMs }) },
     }
   }
@@ -172,6 +181,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     id: entry.id,
     leases: times,
     reportOf: reports.reportOf,
+    duplicateOf: (node) => reports.duplicateOf(node, now()),
     source: {
       options: registryOptionsSchema,
       async look(_options, { source, signal }) {

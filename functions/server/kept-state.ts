@@ -36,8 +36,7 @@ export function createKeptState(log: Log): KeptState {
   const kept = new Map<string, KeptTopology>()
   const keptOf = (topology: string) => kept.get(topology) as KeptTopology
   const monitor = createHealthMonitor({
-    leaseReportOf: ({ topology, config }, node) =>
-      hasRegistry(config) ? keptOf(topology).registry?.reportOf(node) : undefined,
+    registryOf: ({ topology, config }) => (hasRegistry(config) ? keptOf(topology).registry : undefined),
     now: Date.now,
     log,
     warns: false,

@@ -24,6 +24,15 @@ const storedReportSchema = z.extend(reportSchema, {
   at: z.number(),
   since: z.number(),
 })
+const claimantSchema = z.object({
+  id: z.string(),
+  at: z.number(),
+  ttlMs: z.number(),
+  hasPeers: z.boolean(),
+  isOvertaken: z.optional(z.boolean()),
+  overlapSince: z.optional(z.number()),
+  overlapMs: z.optional(z.number()),
+})
 const leaseSchema = z.object({
   member: z.extend(memberSchema, { id: z.string() }),
   since: z.optional(z.number()),
@@ -32,9 +41,11 @@ const leaseSchema = z.object({
   extendedMs: z.number(),
   left: z.optional(z.literal(true)),
   by: z.optional(z.string()),
-  // A report that this version cannot read must not cost the node its lease.
+  // A report or a claimant that this version cannot read must not cost the node its lease.
   // oxlint-disable-next-line promise/valid-params -- zod's catch
   report: z.catch(z.optional(storedReportSchema), undefined),
+  // oxlint-disable-next-line promise/valid-params -- zod's catch
+  claimants: z.catch(z.optional(z.array(claimantSchema)), undefined),
 })
 
 /** Reads the values that several instances store as JSON. */

@@ -112,6 +112,19 @@ export function describeStore(options: StoreContractOptions): void {
       assert.equal((await other.release({ node: 'unknown@h', id: 'x' }, now + 3)).isChanged, false)
     })
 
+    it('show two running nodes with one name, which renew at different instances', async () => {
+      const { one, other, now } = await openTwo()
+      const notices = []
+      for (let time = now; time <= now + 70_000; time += TTL_MS / 3) {
+        await one.claim({ node: 'a@h', id: 'old', report: { version: '1', connected: 1 } }, time)
+        notices.push((await other.claim({ node: 'a@h', id: 'new' }, time + 1_000)).duplicate)
+      }
+      const recent = { lasting: false, pauseMs: TTL_MS - 1_000 }
+      assert.deepEqual(notices, [undefined, undefined, ...Array(5).fill(recent), { ...recent, lasting: true }])
+      await one.release({ node: 'a@h', id: 'old' }, now + 72_000)
+      assert.deepEqual(names(await other.look(now + 72_000)), ['a@h up'])
+    })
+
     it('are not written while more than three quarters of them are left', async () => {
       const { one, other, now } = await openTwo()
       await one.claim({ node: 'a@h', id: '1' }, now)

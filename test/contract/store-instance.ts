@@ -17,7 +17,7 @@ const TIMEOUT_MS = 120_000
 
 /** One instance of a function with a store. The test gives the time of each call. */
 export interface Instance {
-  claim(claim: Claim, now: number): Promise<{ ttlMs: number; isChanged: boolean }>
+  claim(claim: Claim, now: number): Promise<{ ttlMs: number; isChanged: boolean; duplicate?: object }>
   release(claim: Pick<Claim, 'node' | 'id'>, now: number): Promise<{ ttlMs: number; isChanged: boolean }>
   look(now: number): Promise<Observation>
   /** The report of a node after the last `look`, or null. */
@@ -39,8 +39,8 @@ export function createInstance(registry: { store: string }, stores: Stores, topo
   return {
     async claim(claim, now) {
       time = now
-      const { ttlMs, update } = await made.claim(claim)
-      return { ttlMs, isChanged: update !== undefined }
+      const { update, ...granted } = await made.claim(claim)
+      return { ...granted, isChanged: update !== undefined }
     },
     async release(claim, now) {
       time = now
