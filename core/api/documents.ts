@@ -51,7 +51,7 @@ export const registeredDocumentSchema = z.object({
   /** The lease TTL in ms. Renew the lease every third of that time. */
   ttlMs: z.number(),
   revision: z.string(),
-  /** Set if another running node has this name. core/api/claimants.ts describes its fields. */
+  /** Set if another running node has this name. core/health/claimants.ts describes its fields. */
   duplicate: z.optional(z.object({ lasting: z.boolean(), pauseMs: z.number() })),
 })
 

@@ -18,7 +18,7 @@ import {
   duplicateOf,
   liveClaimants,
   noticeFor,
-} from './claimants.ts'
+} from '../health/claimants.ts'
 
 /** What a node sends when it registers or renews its lease. */
 export interface Claim {
@@ -234,7 +234,7 @@ export function listLeases(leases: Iterable<Lease>, at: RegistryInstant): Regist
 export function outcomeAt(at: RegistryInstant): RegistryOutcome {
   const { clock, now, ttlMs } = at
   if (now - clock.since < ttlMs) {
-    return { outcome: 'partial', reason: 'the registry has been up for less than one lease TTL' }
+    return { outcome: 'partial', reason: 'the registry is new, and knows all nodes only after one lease TTL' }
   }
   if (isIdle(at)) return { outcome: 'partial', reason: 'no node has renewed its lease for half a TTL' }
   return { outcome: 'complete' }

@@ -3,13 +3,14 @@
 //
 // Invariant: `connected` needs a complete list of members, and from each of them a current report that has all its
 // peers. Whatever else is not a fault is `unknown`.
-import type { Duplicate } from '../api/claimants.ts'
+import type { Duplicate } from './claimants.ts'
 import type { Member, Observation } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
 import { faultsOf } from './faults.ts'
 import { type Gap, gapsOf, type Reporter } from './gaps.ts'
 import { describeDuplicates, describeUnknown, describeFaults, type UnknownCode, type HealthReason } from './reasons.ts'
 import type { DisconnectCount, MissingPeer, StoredReport } from './report.ts'
+import { findUnlisted, type UnlistedCaller } from './unlisted.ts'
 
 /** The statuses of a cluster. */
 export const HEALTH_STATUSES = ['connected', 'degraded', 'unknown'] as const
@@ -32,6 +33,10 @@ export interface HealthInput {
   readonly members: readonly Member[]
   /** The merged outcome of the sources. */
   readonly outcome: Observation['outcome']
+  /** Why it is `partial`, if that is not a failure. */
+  readonly partialReason?: string | undefined
+  readonly unlisted?: readonly UnlistedCaller[] | undefined
+  readonly hasRegistry?: boolean | undefined
   readonly reportOf: (node: NodeName) => KeptReport | undefined
   readonly duplicateOf?: ((node: NodeName) => Duplicate | undefined) | undefined
   /** Whether the topology's mesh is partial. A sidecar has its own setting, which its report has. */
@@ -44,7 +49,7 @@ export interface HealthInput {
 /** Whether the members of a topology are connected. */
 export interface Health {
   readonly status: (typeof HEALTH_STATUSES)[number]
-  /** The verdict in one sentence. Unless it is `connected`, this is the message of the first reason. */
+  /** The verdict in words. Unless it is `connected`, this is the message of the first reason. */
   readonly message: string
   /** The faults, and then what is unknown. */
   readonly reasons: readonly HealthReason[]
@@ -71,7 +76,7 @@ interface ReportSummary extends Pick<StoredReport, 'version' | 'connected' | 'ex
 
 /** Derives the health of a cluster, in time linear in the number of members. */
 export function deriveHealth(input: HealthInput): Health {
-  const { members, reportOf, duplicateOf, now } = input
+  const { members, reportOf, duplicateOf, hasRegistry = false, now } = input
   const names = new Set(members.filter(({ status }) => status === 'up').map(({ node }) => node))
   const current = reportersOf(names, input)
   const duplicates = new Set([...names].filter((node) => duplicateOf?.(node)))
@@ -87,12 +92,19 @@ export function deriveHealth(input: HealthInput): Health {
   const { reporters } = faults
   const unknown = findUnknown(names, { reporters, gaps, faulty, placed: new Set(faults.sides.flat()), reportOf })
   for (const node of recent) unknown.delete(node)
-  const reasons = [
-    ...faultReasons,
+  const unlisted = findUnlisted(input.unlisted ?? [], { names, reporters: current, hasRegistry })
+  const unexplained = new Map(unknown)
+  for (const node of unlisted.expected) unexplained.delete(node)
+  const listReasons = describeList(names.size, input)
+  // The verdict is about the members. A node may be unlisted on purpose, such as a worker that only dials out.
+  const isConnected = faultReasons.length + recent.length + listReasons.length + unknown.size === 0
+  const unknownReasons = [
     ...describeDuplicates(recent, false),
-    ...describeList(names.size, input),
-    ...describeUnknown(unknown),
+    ...unlisted.reasons,
+    ...listReasons,
+    ...describeUnknown(unexplained),
   ]
+  const reasons = isConnected ? [] : [...faultReasons, ...unknownReasons]
   const isPartial = input.isPartial || [...current.values()].some(({ partial }) => partial)
 
   function statusOf(node: NodeName): Health['status'] {
@@ -115,7 +127,9 @@ export function deriveHealth(input: HealthInput): Health {
 
   return {
     status: faultReasons.length > 0 ? 'degraded' : reasons.length > 0 ? 'unknown' : 'connected',
-    message: reasons[0]?.message ?? describeConnected(names.size, isPartial),
+    message:
+      reasons[0]?.message ??
+      [describeConnected(names.size, isPartial), ...unlisted.reasons.map(({ message }) => message)].join(' '),
     reasons,
     mesh: isPartial ? 'partial' : 'full',
     members: members.map(memberHealth),
@@ -168,9 +182,9 @@ function findUnknown(names: ReadonlySet<NodeName>, findings: Findings): Map<Node
   return unknown
 }
 
-function describeList(count: number, { outcome, minPeers = 0 }: HealthInput): HealthReason[] {
+function describeList(count: number, { outcome, partialReason, minPeers = 0 }: HealthInput): HealthReason[] {
   if (outcome !== 'complete') {
-    const cause = outcome === 'failed' ? 'no source responds' : 'a source is partial or failing'
+    const cause = outcome === 'failed' ? 'no source responds' : (partialReason ?? 'a source is partial or failing')
     return [{ code: 'incomplete_list', message: `The list of members may be incomplete: ${cause}.`, nodes: [] }]
   }
   if (count === 0) return [{ code: 'no_members', message: 'No source lists a member that is up.', nodes: [] }]

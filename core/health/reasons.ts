@@ -1,5 +1,5 @@
 // The reasons why a cluster is not known to be connected, each as one sentence.
-import { DUPLICATE_ADVICE } from '../api/claimants.ts'
+import { DUPLICATE_ADVICE } from './claimants.ts'
 import { listNames } from '../common/excerpt.ts'
 import type { NodeName } from '../model/node-name.ts'
 import type { Faults } from './faults.ts'
@@ -12,12 +12,13 @@ export interface HealthReason {
     | 'split'
     | 'duplicate_name'
     | 'pair_apart'
+    | 'not_listed'
     | 'no_members'
     | 'too_few_members'
     | 'incomplete_list'
     | UnknownCode
   readonly message: string
-  /** The members that it is about. For a split, those outside the largest side. */
+  /** The nodes that it is about. For a split, those outside the largest side. */
   readonly nodes: readonly NodeName[]
   /** The most frequent error code of their dials. */
   readonly error?: string | undefined
@@ -38,6 +39,10 @@ const CAUSES = new Map([
   ['port_unreachable', 'the distribution port is unreachable'],
   ['epmd_unreachable', 'the host or its epmd is unreachable'],
   ['not_registered', 'the node is not running'],
+  ['dns_nxdomain', "the host in the name does not resolve, or not for the nodes' IP version"],
+  ['wrong_node', 'a node with another name responds at the address'],
+  ['name_kind_mismatch', 'long and short names are mixed, or a long name has no dot'],
+  ['duplicate_name', 'another running node has the same name'],
   ['handshake_timeout', 'the node does not respond'],
   ['pair_apart', 'two nodes cannot reach each other'],
   ['connect_failed', 'check the cookie and the distribution port'],

@@ -69,13 +69,19 @@ export function createHealthMonitor({ registryOf, now, log, warns, saved }: Moni
   }
 
   function derive(cache: TopologyCache): Health {
-    const snapshot = cache.snapshot()
+    const members = cache.snapshot()?.members ?? []
     const outcomes = cache.sources.map((source) => (isOutdated(source, cache) ? 'partial' : source.last()?.outcome))
     const [outcome = 'complete', ...others] = new Set(outcomes.map((each) => each ?? 'failed'))
     const kept = reportsOf(cache)
     const registry = registryOf(cache)
+    const hasFailure = outcomes.some((each = 'failed') => each === 'failed')
+    const incomplete = cache.sources.filter((_, index) => outcomes[index] !== 'complete')
     return deriveHealth({
-      members: snapshot?.members ?? [],
+      members,
+      // A failing source may be the one that lists them.
+      unlisted: hasFailure ? [] : kept.unlisted({ members, now: now() }),
+      hasRegistry: registry !== undefined,
+      partialReason: incomplete.length === 1 ? reasonOfRegistry(incomplete[0], registry) : undefined,
       outcome: others.length === 0 ? outcome : 'partial',
       reportOf: (node) => registry?.reportOf(node) ?? kept.reportOf(node),
       duplicateOf: registry?.duplicateOf,
@@ -100,4 +106,10 @@ export function createHealthMonitor({ registryOf, now, log, warns, saved }: Moni
       of(cache)
     },
   }
+}
+
+/** A registry is partial in the normal course of things, and says why. */
+function reasonOfRegistry(source: CachedSource | undefined, registry: Registry | undefined): string | undefined {
+  const last = source?.last()
+  return source?.id === registry?.id && last?.outcome === 'partial' ? last.reason : undefined
 }

@@ -1,5 +1,5 @@
 // The reports and duplicate names in a registry's leases, so that the health needs no read of its own from the store.
-import { type Duplicate, duplicateOf } from '../../core/api/claimants.ts'
+import { type Duplicate, duplicateOf } from '../../core/health/claimants.ts'
 import { claimantsOf, type Lease } from '../../core/api/lease.ts'
 import type { KeptReport } from '../../core/health/health.ts'
 

@@ -1,7 +1,7 @@
 // The registry: a source whose nodes register themselves and hold a lease, which they renew. The rules for leases are pure functions in
 // core/api/lease.ts. This file applies them to a store (stores/) and enforces the quota.
 import { RollcallError } from '../../core/common/error.ts'
-import type { Duplicate, DuplicateNotice } from '../../core/api/claimants.ts'
+import type { Duplicate, DuplicateNotice } from '../../core/health/claimants.ts'
 import {
   type Claim,
   claim,

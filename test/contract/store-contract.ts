@@ -120,7 +120,12 @@ export function describeStore(options: StoreContractOptions): void {
         notices.push((await other.claim({ node: 'a@h', id: 'new' }, time + 1_000)).duplicate)
       }
       const recent = { lasting: false, pauseMs: TTL_MS - 1_000 }
-      assert.deepEqual(notices, [undefined, undefined, ...Array(5).fill(recent), { ...recent, lasting: true }])
+      assert.deepEqual(notices, [
+        undefined,
+        undefined,
+        ...Array.from({ length: 5 }, () => recent),
+        { ...recent, lasting: true },
+      ])
       await one.release({ node: 'a@h', id: 'old' }, now + 72_000)
       assert.deepEqual(names(await other.look(now + 72_000)), ['a@h up'])
     })

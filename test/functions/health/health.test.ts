@@ -313,3 +313,61 @@ it('an instance forgets the reports of former members', () => {
   for (const node of nodes) reports.keep(node, reportOf(node, [node]), { members: [up(node)], now: 0 })
   assert.ok(nodes.filter((node) => reports.reportOf(node)).length <= 2)
 })
+
+describe('callers that no source lists', () => {
+  const ALONE = { version: '1', connected: 0, expected: 3, missing: NODES.map((node) => ({ node })) }
+  const misnamed = A.replace(/^[^@]+/, 'shop')
+
+  it('are shown with the name that the source expects, until the node reports under that name', async () => {
+    const { plan, health, run } = start(STATIC)
+    await plan(misnamed, ALONE)
+    const { status, reasons, message } = await health()
+    assert.equal(status, 'unknown')
+    assert.deepEqual(
+      reasons.map(({ code, nodes }) => [code, nodes]),
+      [
+        ['not_listed', [misnamed]],
+        ['no_report', [B, C]],
+      ],
+    )
+    assert.ok(message.includes(`The sources expect ${A}.`), message)
+    await run(5, WHOLE)
+    assert.equal((await health()).message, 'All 3 members are connected to each other.')
+  })
+
+  it('do not change the verdict on connected members, and are forgotten after 90 s', async () => {
+    const { plan, health, run } = start(STATIC)
+    await plan('worker@h', { version: '1', connected: 3 })
+    await run(90, WHOLE)
+    const { status, reasons, message } = await health()
+    assert.deepEqual([status, reasons], ['connected', []])
+    assert.match(message, /No source lists worker@h/)
+    await run(5, WHOLE)
+    assert.doesNotMatch((await health()).message, /worker/)
+  })
+
+  it('are limited to the last ten', async () => {
+    const { plan, health } = start(STATIC)
+    for (let number = 100; number < 200; number++) await plan(`n${number}@h`, ALONE)
+    const [{ nodes }] = (await health()).reasons
+    assert.deepEqual([nodes.length, nodes[0]], [10, 'n190@h'])
+  })
+
+  it('are told to register if the source is a registry', async () => {
+    const { plan, health } = start()
+    await plan(A, { version: '1', connected: 0 })
+    assert.match((await health()).message, /^No source lists .* needs the register option/)
+  })
+
+  it('do not include a node that calls just before and after it is listed', () => {
+    const reports = createPlanReports('web')
+    for (const [now, members] of [[], [up(A)], []].entries()) reports.keep(A, ALONE, { members, now })
+    assert.deepEqual(reports.unlisted({ members: [], now: 3 }), [])
+  })
+})
+
+it('calls a registry new during its first ttl', async () => {
+  const { run, health } = start()
+  await run(10, WHOLE)
+  assert.match((await health()).message, /^The list of members may be incomplete: the registry is new/)
+})

@@ -20,7 +20,7 @@ function start() {
   }
   const { app, clock, put, members } = setUp({ stores: { memory } })
 
-  async function renew(id, { connected = 0, status = undefined } = {}) {
+  async function renew(id, { connected = 0, status = 'up' } = {}) {
     const response = await put(NODE, { id, status, report: { version: '1', connected } })
     assert.equal(response.status, 200)
     return await response.json()

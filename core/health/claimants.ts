@@ -39,7 +39,7 @@ export const DUPLICATE_ADVICE =
   'The name may have a loopback address or a shared host name, an old node may still run, or one node may register ' +
   'twice. Give each node its own name.'
 
-// How long an old node may run beside its replacement. A listed node may take as long to stop (core/health/gaps.ts).
+// How long an old node may run beside its replacement. A listed node may take as long to stop (gaps.ts).
 const DEPLOY_MS = 60_000
 const MAX_CLAIMANTS = 8
 // The ids of `rollcall once` and `cron.sh`. Since 0.4.0, they end with the node's incarnation.

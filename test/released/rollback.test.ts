@@ -1,0 +1,39 @@
+// What today's version stores and sends, read by the code of the last release.
+import assert from 'node:assert/strict'
+import { dirname, join } from 'node:path'
+import { it } from 'node:test'
+import { claim, listLeases, startClock } from '../../core/api/lease.ts'
+import { missingCommit, unpackReleased } from '../support/released-source.ts'
+import { createMemoryLog } from '../support/scripted.ts'
+
+const RELEASE = '220421c'
+const node = 'app@10.0.0.1'
+
+it('0.4.0 reads the lease of a duplicate name, and refuses a replaced claim', {
+  skip: missingCommit(RELEASE),
+}, async (t) => {
+  const root = join(dirname(await unpackReleased(t, RELEASE)), '..')
+  const rules = await import(join(root, 'core/api/lease.ts'))
+  const { createRowReader } = await import(join(root, 'functions/stores/row.ts'))
+  const { registrationSchema } = await import(join(root, 'functions/api/registry-routes.ts'))
+  const at = { clock: startClock(0), now: 0, ttlMs: 30_000 }
+  let lease
+  for (const id of 'ababa') {
+    lease = claim({ node, id, by: 'nodes', meta: { zone: id }, report: { version: '1', connected: 0 } }, lease, at)
+      .write.lease
+  }
+  const text = JSON.stringify(lease)
+  const { claimants, ...known } = JSON.parse(text)
+  assert.equal(claimants.length, 2)
+
+  // DynamoDB and PostgreSQL validate a row. SQLite and a Durable Object only parse it.
+  const validated = createRowReader({ topology: 'web', context: { log: createMemoryLog() } }).lease(node, text)
+  assert.deepEqual(validated, known)
+  for (const row of [validated, JSON.parse(text)]) {
+    assert.deepEqual(rules.listLeases([row], at).members, listLeases([lease], at).members)
+    assert.equal(rules.claim({ node, id: 'c' }, row, at).write.lease.claimants, undefined)
+    const tombstone = rules.release(lease.member, row, at).write.lease
+    assert.equal(claim({ node, id: 'c' }, tombstone, at).duplicate, undefined)
+  }
+  assert.equal(registrationSchema.safeParse({ id: 'a', status: 'replaced' }).success, false)
+})
