@@ -1,7 +1,7 @@
 %% @private Why each peer is not connected. That decides what is reported, and never what is dialled or removed.
 %%
 %% Sources lag behind a deploy, so dials fail although nothing is wrong. A failed dial deserves a warning only if the
-%% node is running, if it has gone without a notice, or if it stays listed and away.
+%% node is running or misnamed, if it has gone without a notice, or if it stays listed and away.
 %%
 %% A *retired* node is delisted and known to have stopped, so it is not missing. Plans still dial it while the source is
 %% suspect, which it is after a scale-down to one node.
@@ -11,6 +11,7 @@
 
 -export([new/1, connected/2, announced/3, dial_failed/4, retain/3, unchecked/3, checked/4]).
 -export([retired/1, is_retired/2, is_stopped/2, is_gone/2, is_refusing/2, is_lasting/3, explain/2]).
+-export([has_duplicate/1]).
 -export_type([absences/0, members/0]).
 
 %% How long a listed node may be away without a warning. As in the agent, it outlasts a default lease or DNS TTL.
@@ -67,11 +68,16 @@ dial_failed(Node, {Reach, Cause}, #{now := Now, connected := Connected}, Absence
         cause = Cause,
         failing_since = Since
     },
+    IsMisnamed = is_misnamed(Absence),
     case lists:member(Node, Connected) of
         true -> {info, Absences};
-        false when Reach =:= running; IsLost; IsOverdue -> {warning, Absences#{Name => Absence}};
+        false when Reach =:= running; IsLost; IsOverdue; IsMisnamed -> {warning, Absences#{Name => Absence}};
         false -> {info, Absences#{Name => Absence}}
     end.
+
+%% A new node can get the address of a delisted one.
+is_misnamed(#absence{cause = Cause, listing = Listing}) ->
+    Listing =:= listed andalso lists:member(Cause, [wrong_node, name_kind_mismatch]).
 
 failing_since(#absence{listing = listed, failing_since = none}, Now) -> Now;
 failing_since(#absence{listing = listed, failing_since = Since}, _) -> Since;
@@ -131,10 +137,11 @@ is_gone(Name, Absences) ->
 is_refusing(Name, Absences) ->
     (find(Name, Absences))#absence.reach =:= running.
 
-%% Whether the node refuses connections, or has been listed and away for longer than a deploy explains.
+%% Whether the node refuses connections, is misnamed, or has been listed and away for longer than a deploy explains.
 -spec is_lasting(binary(), Now :: integer(), absences()) -> boolean().
 is_lasting(Name, Now, Absences) ->
-    is_refusing(Name, Absences) orelse is_overdue((find(Name, Absences))#absence.failing_since, Now).
+    Absence = find(Name, Absences),
+    is_refusing(Name, Absences) orelse is_misnamed(Absence) orelse is_overdue(Absence#absence.failing_since, Now).
 
 is_overdue(Since, Now) ->
     Since =/= none andalso Now - Since >= ?GRACE.
@@ -142,8 +149,13 @@ is_overdue(Since, Now) ->
 %% Why the last dial of a missing peer failed, and whether no deploy can explain that it is missing.
 -spec explain(binary(), absences()) -> {Cause :: atom(), IsUnexpected :: boolean()}.
 explain(Name, Absences) ->
-    #absence{cause = Cause, reach = Reach, is_staying = IsStaying, is_lost = IsLost} = find(Name, Absences),
-    {Cause, Reach =:= running orelse IsStaying orelse IsLost}.
+    #absence{cause = Cause, reach = Reach, is_staying = IsStaying, is_lost = IsLost} = Absence = find(Name, Absences),
+    {Cause, Reach =:= running orelse IsStaying orelse IsLost orelse is_misnamed(Absence)}.
+
+%% Whether this node stays out because another has its name.
+-spec has_duplicate(absences()) -> boolean().
+has_duplicate(Absences) ->
+    lists:keymember(duplicate_name, #absence.cause, maps:values(Absences)).
 
 find(Name, Absences) ->
     maps:get(Name, Absences, #absence{}).

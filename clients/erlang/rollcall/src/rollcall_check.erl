@@ -119,6 +119,7 @@ explain(resolution) -> "cannot resolve the other's host";
 explain(epmd) -> "gets no port from the other's epmd";
 explain({port, Port}) -> io_lib:format("cannot open port ~b", [Port]);
 explain({tls, Port}) -> io_lib:format("fails the TLS handshake on port ~b", [Port]);
+explain({{other_node, Name}, _}) -> ["reaches ", Name, " at the other's address"];
 explain({_, Port}) -> io_lib:format("opens port ~b but gets no handshake", [Port]);
 explain(_) -> "does not finish its probe".
 

@@ -2,7 +2,7 @@
 %% members, the contact, over a hidden connection under an alias (rollcall_handshake). `global' does not notice that.
 -module(rollcall_group).
 
--export([own/0, open/2, is_full_mesh/0, members/1, call/4, relay/5]).
+-export([own/0, open/2, is_full_mesh/0, members/1, has_own_name/1, call/4, relay/5]).
 -export_type([group/0]).
 
 -type group() :: #{
@@ -103,6 +103,17 @@ is_full_mesh([Environment, PublishType]) ->
         proplists:get_value(connect_all, Environment, true) andalso
         proplists:get_value(prevent_overlapping_partitions, Environment, true) andalso
         proplists:get_value(global_groups, Environment, []) =:= [].
+
+%% Whether this node has no peer, and another running node is in the group under its name. A dial would replace that
+%% node's connections, and `global' would then disconnect healthy members from each other.
+-spec has_own_name(group()) -> boolean().
+has_own_name(#{members := Members} = Group) ->
+    IsTaken = nodes() =:= [] andalso lists:member(node(), Members),
+    %% A peer may have connected this node meanwhile. Two hosts can give the same creation, but hardly the same offset.
+    case IsTaken andalso call(Group, node(), {erlang, time_offset, []}, ?STALE_WAIT) of
+        {ok, Offset} -> Offset =/= erlang:time_offset();
+        _ -> false
+    end.
 
 %% Reads the members again.
 -spec members(group()) -> {ok, [node()]} | {error, term()}.

@@ -7,12 +7,15 @@
 -module(rollcall_handshake).
 
 -export([is_supported/1, is_alias/1, is_calling/1, probe/1, probe_port/2, reach/2, greet/2, authenticate/1]).
--export_type([failure/0, greeting/0, reach/0]).
+-export([find_port/1, family/0]).
+-export_type([failure/0, step/0, greeting/0, reach/0]).
 
 %% What a host says about its node. A silent host may be off, or a firewall may hide a running node.
 -type reach() :: running | stopped | unknown.
 %% With `refused', the peer runs but does not accept the alias.
--type failure() :: {failed, resolution | epmd | refused | {port | tls | handshake | silence, inet:port_number()}}.
+-type failure() :: {failed, step() | refused}.
+%% Clients on other nodes read this, and expect a port in each tuple.
+-type step() :: resolution | epmd | {port | tls | handshake | silence | {other_node, binary()}, inet:port_number()}.
 -type greeting() :: #{
     socket := {gen_tcp | ssl, term()},
     port := inet:port_number(),
@@ -80,6 +83,14 @@ probe_port(Call, Node) ->
         {failed, _} = Failure -> Failure
     end.
 
+-spec find_port(node()) -> {ok, inet:port_number()} | failure().
+find_port(Node) ->
+    try locate(fun erlang:apply/3, Node, deadline()) of
+        {_, Port} -> {ok, Port}
+    catch
+        {failed, _} = Failure -> Failure
+    end.
+
 %% Asks the host whether the node runs: its epmd, or without one the node's port.
 -spec reach(node(), non_neg_integer()) -> reach().
 reach(Node, Timeout) ->
@@ -115,6 +126,7 @@ ask_epmd(Socket, Name) ->
         _ -> unknown
     end.
 
+-spec family() -> inet | inet6.
 family() ->
     case init:get_argument(proto_dist) of
         {ok, [["inet6" ++ _]]} -> inet6;
@@ -226,8 +238,17 @@ exchange_names(Socket, Node, Alias, Deadline) ->
     case recv(Socket, Deadline) of
         <<$N, _Flags:64, Challenge:32, Creation:32, Size:16, Name:Size/binary, _/binary>> ->
             #{socket => Socket, alias => Alias, challenge => Challenge, creation => Creation};
+        <<$N, _:128, Size:16, Other:Size/binary, _/binary>> ->
+            throw({failed, other_node(Other)});
         _ ->
             throw({failed, handshake})
+    end.
+
+%% The name goes into the log, and its sender has not proved the cookie.
+other_node(Name) ->
+    case rollcall_text:is_name(Name) of
+        true -> {other_node, Name};
+        false -> handshake
     end.
 
 %% Completes the handshake, which opens a hidden connection. Returns whether both sides have proved the same cookie.

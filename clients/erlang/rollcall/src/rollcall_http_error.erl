@@ -15,13 +15,23 @@ from_response({Status, Headers, Text}, Server, Token) ->
     case {proplists:get_value("content-type", Headers), binary:split(Text, [<<" ">>, <<"\n">>])} of
         %% The function's errors have the form `CODE [function] DETAIL'. The bracket tells them from a proxy's.
         {"text/plain" ++ _, [Code, <<"[", _/binary>>]} ->
-            {kind(Status), Code, excerpt(Text, none)};
+            {kind(Status), Code, own(Code, Text, Token)};
         _ ->
             Location = [[", Location: ", excerpt(list_to_binary(Value), Token)] || {"location", Value} <- Headers],
             Head = ["HTTP ", integer_to_list(Status), lists:sublist(Location, 1)],
             Message = [foreign(Status, Head, Server), " ", excerpt(Text, Token)],
             {kind(Status), <<"http_", (integer_to_binary(Status))/binary>>, string:trim(Message)}
     end.
+
+%% The function's advice is for callers of its HTTP API, and this reader has only the client's options.
+own(<<"unauthenticated">>, _, none) ->
+    "The function needs a token, and this node has none (unauthenticated). "
+    "Set the token option, and check that its environment variable is set.";
+own(<<"no_registry">>, _, _) ->
+    "The register option is set, but the function's topology has no registry source (no_registry). "
+    "Add one there, or remove the option.";
+own(_, Text, _) ->
+    excerpt(Text, none).
 
 %% Without a tunnel, the proxy can respond by itself.
 foreign(_, Head, #{proxy := {_, _}, tls := none} = Server) ->

@@ -6,7 +6,7 @@
 -module(rollcall_lease).
 -behaviour(gen_server).
 
--export([start_link/1, result/0, revision/0, renew_early/0, deregister/1]).
+-export([start_link/1, result/0, revision/0, duplicate/0, pause/0, renew_early/0, deregister/1]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
 %% With a longer lease than the default, renewals would tell of a change too late.
@@ -16,7 +16,8 @@
     id :: string(),
     grant = none :: none | {Ttl :: pos_integer(), ExpiresAt :: integer()},
     result = none :: none | ok | rollcall_http:error(),
-    revision = pending :: rollcall_watch:renewal()
+    revision = pending :: rollcall_watch:renewal(),
+    duplicate = none :: none | {recent | lasting, PauseEndsAt :: integer()}
 }).
 -record(state, {config :: rollcall_root:config(), lease :: #lease{}, timer :: reference() | none}).
 
@@ -42,6 +43,22 @@ revision() ->
         #lease{result = {_, _, _}} -> none;
         #lease{grant = {Ttl, _}} when Ttl > ?MAX_WATCHING_TTL -> none;
         #lease{revision = Revision} -> Revision
+    end.
+
+%% Whether another running node has this node's name. A deploy can explain a `recent' one.
+-spec duplicate() -> none | recent | lasting.
+duplicate() ->
+    case rollcall_store:get(lease, none) of
+        #lease{result = ok, duplicate = {Age, _}} -> Age;
+        _ -> none
+    end.
+
+%% For how much longer that node is taken to have the peers, in ms. It ends by itself, also if the function is down.
+-spec pause() -> non_neg_integer().
+pause() ->
+    case rollcall_store:get(lease, none) of
+        #lease{duplicate = {_, EndsAt}} -> max(0, EndsAt - now_ms());
+        _ -> 0
     end.
 
 %% Sends the health report ahead of time, unless the last renewal has failed.
@@ -86,9 +103,9 @@ renew(#state{config = #{http := Http, register := Options}, lease = Before} = St
     SentAt = now_ms(),
     {Delay, Lease} =
         case read(rollcall_http:call(Http, Call)) of
-            {ok, Ttl, Revision, Age} ->
+            {ok, Ttl, Revision, Age, Duplicate} ->
                 RenewAt = SentAt + rollcall_schedule:renewal_delay(Ttl, Age),
-                Renewed = with_revision(Revision, Before),
+                Renewed = with_revision(Revision, Before#lease{duplicate = dated(Duplicate, SentAt)}),
                 {max(0, RenewAt - now_ms()), Renewed#lease{result = ok, grant = {Ttl, SentAt + Ttl}}};
             %% Someone has deregistered this id. If a new one is refused too, the usual delay applies.
             {error, <<"left">>, _} when Before#lease.result =:= ok ->
@@ -103,15 +120,19 @@ renew(#state{config = #{http := Http, register := Options}, lease = Before} = St
     State#state{lease = Lease, timer = erlang:start_timer(Delay, self(), renew)}.
 
 %% The revision may have to wait for a source, and the application is waiting for the first registration.
-wants_revision(#lease{grant = none}) -> false;
-wants_revision(#lease{grant = {Ttl, _}}) -> Ttl =< ?MAX_WATCHING_TTL.
+wants_revision(#lease{grant = Grant}) ->
+    Grant =/= none.
+
+dated(none, _) -> none;
+dated(#{is_lasting := true, pause := Pause}, SentAt) -> {lasting, SentAt + Pause};
+dated(#{pause := Pause}, SentAt) -> {recent, SentAt + Pause}.
 
 with_revision(_, #lease{grant = none} = Lease) -> Lease;
 with_revision(Revision, Lease) -> Lease#lease{revision = Revision}.
 
 read({ok, Headers, Text}) ->
     case rollcall_text:lease(Text) of
-        {ok, Ttl, Revision} -> {ok, Ttl, Revision, rollcall_http:age(Headers)};
+        {ok, Ttl, Revision} -> {ok, Ttl, Revision, rollcall_http:age(Headers), rollcall_text:duplicate(Text)};
         error -> {error, no_lease, "The function's response to the registration has no lease duration."}
     end;
 read(Error) ->

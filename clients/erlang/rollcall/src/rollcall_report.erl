@@ -2,18 +2,19 @@
 -module(rollcall_report).
 
 -export([new/0, troubles/2, is_failing/2, is_shared/1, call_failed/4, planned/2, succeeded/2, retain/2]).
--export([dialled/3, dial_failed/4, evicted/3]).
+-export([dialled/3, dial_failed/4, evicted/3, duplicate/2, check_listing/2]).
 -export_type([report/0]).
 -include_lib("kernel/include/logger.hrl").
 
--type subject() :: plan | register | wait | {dial | evict, node()}.
--type level() :: info | warning.
+-type subject() :: plan | register | wait | {dial | evict | duplicate, node()}.
+-type level() :: info | notice | warning.
 -record(report, {
     errors = #{} :: #{subject() => {Code :: atom() | binary(), Message :: binary(), At :: integer(), level()}},
     %% The error code of each failing source of the function.
     failures = #{} :: #{binary() => binary()},
     %% How many entries of the sources the last plan skipped.
-    skipped = 0 :: non_neg_integer()
+    skipped = 0 :: non_neg_integer(),
+    is_listed = true :: boolean()
 }).
 -opaque report() :: #report{}.
 
@@ -80,12 +81,39 @@ dialled(Node, Duration, ok) ->
 dialled(Node, _, {failed, _, _, {error, Code, _}}) ->
     rollcall_events:emit([connect_node, error], #{}, #{node => Node, reason => Code}).
 
-%% A wrong cookie has the same public code as a closed port, but needs its own line in the log.
+%% Several causes share one public code, so each new message gets its own line in the log.
 -spec dial_failed(node(), rollcall_mesh:failure(), level(), report()) -> report().
-dial_failed(Node, {failed, _, cookie_rejected, {error, _, Message}}, Level, Report) ->
-    failed({dial, Node}, {error, cookie_rejected, Message}, Level, Report);
-dial_failed(Node, {failed, _, _, Error}, Level, Report) ->
-    failed({dial, Node}, Error, Level, Report).
+dial_failed(Node, {failed, _, pair_apart, Error}, Level, Report) ->
+    failed({dial, Node}, Error, Level, Report);
+dial_failed(Node, {failed, _, _, {error, _, Message}}, Level, Report) ->
+    failed({dial, Node}, {error, unicode:characters_to_binary(Message), Message}, Level, Report).
+
+%% Records whether another running node has this node's name.
+-spec duplicate(none | recent | lasting, report()) -> report().
+duplicate(none, Report) -> succeeded({duplicate, node()}, Report);
+duplicate(recent, Report) -> failed({duplicate, node()}, duplicate_error(), notice, Report);
+duplicate(lasting, Report) -> failed({duplicate, node()}, duplicate_error(), warning, Report).
+
+duplicate_error() ->
+    Format =
+        "More than one running node is named ~ts. The name may have a loopback address or a shared host name, an old "
+        "node may still run, or one node may register twice. Give each node its own name.",
+    {error, duplicate_name, io_lib:format(Format, [node()])}.
+
+%% Logs that no source lists this node. That is normal in a deploy, and may be intended.
+-spec check_listing(Plan :: map(), report()) -> report().
+check_listing(#{delisted := Delisted, peers := Peers}, #report{is_listed = WasListed} = Report) ->
+    IsListed = not lists:member(atom_to_binary(node()), Delisted),
+    [log_unlisted(Peers -- Delisted) || WasListed, not IsListed],
+    Report#report{is_listed = IsListed};
+check_listing(_, Report) ->
+    Report.
+
+log_unlisted(Listed) ->
+    ?LOG_NOTICE(
+        "rollcall: this node, ~ts, is not listed by any source. Unless it is starting or stopping, check its name~ts",
+        [node(), [[" against the listed ones, such as ", Name] || Name <- lists:sublist(Listed, 1)]]
+    ).
 
 -spec evicted({node(), Reason :: binary()}, ok | rollcall_http:error(), report()) -> report().
 evicted({Node, Reason}, ok, Report) ->

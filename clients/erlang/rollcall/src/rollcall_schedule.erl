@@ -32,7 +32,7 @@
 -define(MAX_RESTART, 3000).
 -define(STABLE, 10000).
 
--type task() :: plan | recheck | members_changed | redial | restart_check | health | readiness.
+-type task() :: plan | recheck | members_changed | redial | pause_end | restart_check | health | readiness.
 -record(schedule, {
     deadlines = #{} :: #{task() => integer()},
     planned_at :: integer(),

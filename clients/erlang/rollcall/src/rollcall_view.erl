@@ -10,7 +10,7 @@
 -export([to_dial/3, to_redial/3, dial_succeeded/2, dial_failed/4]).
 -export([count_peers/2, confirm_formed/1, left/1, check_join/2, is_kept_out/2]).
 -export([listed/1, members/1, outcomes/1, is_formed/1, is_uninformed/1, is_peer/2, is_missing/3, has_gone/3]).
--export([is_member/2, missing/2, absent_leavers/2, health_report/2, status/1]).
+-export([is_member/2, has_peer/2, missing/2, absent_leavers/2, health_report/2, status/1]).
 -export_type([view/0, world/0]).
 
 %% Atoms are never freed, and a node has room for a million.
@@ -216,9 +216,13 @@ confirm_formed(#view{is_formed = IsFormed, peers = Peers, intents = Intents, abs
 left(View) ->
     View#view{is_formed = false}.
 
+%% A rollout stops the old node of a name only when the new one has joined, so the old one must not keep it from that.
 -spec check_join([node()], view()) -> joined | {unjoined, iodata()}.
 check_join(Nodes, #view{peers = Peers, absences = Absences}) ->
-    rollcall_peers:check_join(Nodes, Peers, Absences).
+    case Nodes =:= [] andalso rollcall_absence:has_duplicate(Absences) of
+        true -> joined;
+        false -> rollcall_peers:check_join(Nodes, Peers, Absences)
+    end.
 
 -spec is_kept_out(world(), view()) -> boolean().
 is_kept_out(#{connected := Connected}, #view{peers = Peers, absences = Absences}) ->
@@ -270,6 +274,10 @@ is_missing(Node, #{connected := Connected}, #view{absences = Absences} = View) -
 -spec has_gone(node(), world(), view()) -> boolean().
 has_gone(Node, #{now := Now}, #view{intents = Intents, absences = Absences}) ->
     rollcall_intents:has_left(Node, Now, Intents) orelse rollcall_absence:is_stopped(atom_to_binary(Node), Absences).
+
+-spec has_peer(world(), view()) -> boolean().
+has_peer(#{connected := Connected}, View) ->
+    lists:any(fun(Node) -> is_peer(Node, View) end, Connected).
 
 -spec missing(world(), view()) -> [node()].
 missing(#{connected := Connected}, #view{peers = Peers, intents = Intents, absences = Absences}) ->
