@@ -2,6 +2,7 @@
 // has its own timeout and its own error code, so a failed dial says where it stopped.
 import type { Duplex } from 'node:stream'
 import { RollcallError } from '../core/common/error.ts'
+import { factOf } from '../core/common/excerpt.ts'
 import { traitsOf } from '../core/model/dial-errors.ts'
 import { basenameOf, hostOf, type NodeName } from '../core/model/node-name.ts'
 import { type Connection, type ConnectionOptions, runConnection } from './connection.ts'
@@ -9,7 +10,7 @@ import { lookUpPort } from './epmd/client.ts'
 import { type HandshakeOptions, type IdentifyOptions, identify, initiate } from './handshake.ts'
 import { type Introduction, introductionOf } from './handshake-message.ts'
 import { type Endpoint, openTcp, type SocketSeam } from './open-socket.ts'
-import { causeOf, createFrameReader, established, STEP_TIMEOUT_MS } from './socket.ts'
+import { causeOf, createFrameReader, established, isUnresolved, RESOLUTION_ADVICE, STEP_TIMEOUT_MS } from './socket.ts'
 import type { TlsFiles } from './tls.ts'
 import { certificateRefused } from './tls-refusal.ts'
 
@@ -150,15 +151,22 @@ export function portUnreachable(peer: NodeName, port: number, cause: unknown): R
  */
 export function markRegistered(error: unknown): unknown {
   if (!(error instanceof RollcallError) || error.code !== 'port_unreachable') return error
-  const message = `${error.message} Its epmd lists it, so it is running.`
+  // epmd listens on both IP versions, and a node on only one.
+  const { code, address } = (error.cause ?? {}) as { code?: string; address?: string }
+  const mayLackIPv6 = code === 'ECONNREFUSED' && address?.includes(':')
+  const problem = mayLackIPv6 ? `${factOf(error.message)}, so it may lack -proto_dist inet6_tcp.` : error.message
+  const message = `${problem} Its epmd lists it, so it is running.`
   return Object.assign(new RollcallError(error.code, message, { cause: error.cause }), { isRegistered: true })
 }
 
 function failure(code: 'port_unreachable' | 'tls_failed', peer: NodeName, port: number, cause: unknown): RollcallError {
   const where = `${peer} on port ${port} (${causeOf(cause)})`
+  const advice = isUnresolved(cause)
+    ? RESOLUTION_ADVICE
+    : 'Check that the node listens there and that the firewall allows the connection.'
   const message =
     code === 'tls_failed'
       ? `Cannot establish TLS with ${where}. Check that it uses TLS, and that its certificate is signed by the configured ca and contains the host.`
-      : `Cannot reach ${where}. Check that the node listens there and that the firewall allows the connection.`
+      : `Cannot reach ${where}. ${advice}`
   return new RollcallError(code, message, { cause })
 }

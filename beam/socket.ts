@@ -101,3 +101,11 @@ export function causeOf(error: unknown): string {
   if (error instanceof AggregateError) return error.errors.map(causeOf).join(', ')
   return error instanceof Error ? error.message : String(error)
 }
+
+/** What to do if {@link isUnresolved}. */
+export const RESOLUTION_ADVICE = 'In the node name, use an IP address or a host that this machine can resolve.'
+
+/** Whether a socket has failed because its host does not resolve. */
+export function isUnresolved(cause: unknown): boolean {
+  return /\b(ENOTFOUND|EAI_AGAIN)\b/.test(causeOf(cause))
+}

@@ -3,7 +3,7 @@ import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Plan } from '../../core/plan/types.ts'
 import type { Thrown } from './inputs.ts'
-import { type Reach, reachOf } from './reach.ts'
+import { epmdNamesOf, hasUnresolvedHost, reachOf } from './reach.ts'
 import { type AgentState, emit, type Turn } from './state.ts'
 
 /** Starts the dials of a plan, each with its own deadline. */
@@ -54,7 +54,8 @@ export function endDial(
   }
   const error = describeError(failure.thrown)
   outcomes.push({ node, ok: false, code: error.code })
-  if (!wasCancelled) recordFailure(state, { node, error, reach: reachOf(failure.thrown) }, turn)
+  if (wasCancelled) return
+  recordFailure(state, { node, error, thrown: failure.thrown }, turn)
 }
 
 /** Whether a peer still waits for the end of its first dial since that time. `discover` waits for that. */
@@ -85,25 +86,34 @@ function reviewDials(state: AgentState, plan: Plan, turn: Turn): void {
     if (waiting.has(node)) continue
     unconfirmed.delete(node)
     const message = `The connection to ${node} was lost right after a successful dial. Check whether the peer or another agent disconnects it.`
-    recordFailure(state, { node, error: { code: 'connection_lost', message }, reach: 'pending' }, turn)
+    recordFailure(state, { node, error: { code: 'connection_lost', message } }, turn)
   }
 }
 
 function recordFailure(
   { dials, pair }: AgentState,
-  { node, error, reach }: { node: NodeName; error: ErrorInfo; reach: Reach },
+  { node, error, thrown }: { node: NodeName; error: ErrorInfo; thrown?: unknown },
   turn: Turn,
 ): void {
+  const reach = reachOf(thrown)
+  const isUnresolved = hasUnresolvedHost(thrown)
   const last = dials.failures.get(node)
   const before = last?.error
   // An unreachable pair is the better reason, and has been reported already.
   const cause = pair.causes.get(node)
   const { code, message } = cause ?? error
   dials.failureCounts.set(code, (dials.failureCounts.get(code) ?? 0) + 1)
-  if (code !== before?.code && cause === undefined) emit(turn, { type: 'dial_failed', node, code, message })
+  // A node that appears on an empty host may be this one, under another basename. The message names it.
+  const names = epmdNamesOf(thrown)
+  const hasNewNeighbour = last?.isHostEmpty === true && names !== 'unknown' && names.length > 0
+  const isHostEmpty = code === 'not_registered' && names.length === 0
+  if ((code !== before?.code || hasNewNeighbour) && cause === undefined)
+    emit(turn, { type: 'dial_failed', node, code, message })
   dials.failures.set(node, {
     error: { code, message, at: turn.now, attempt: (before?.attempt ?? 0) + 1, since: before?.since ?? turn.now },
     reach: cause === undefined ? reach : reachOf(cause),
     wasStopped: reach !== 'refuses' && (last?.reach === 'stopped' || last?.wasStopped === true),
+    ...(isUnresolved && cause === undefined && { isUnresolved }),
+    ...(isHostEmpty && { isHostEmpty }),
   })
 }

@@ -69,6 +69,10 @@ export interface FailedDial {
   readonly reach: Reach
   /** Whether an earlier dial found it stopped, and none has reached it since. Its host may be off by now. */
   readonly wasStopped?: boolean
+  /** Its host does not resolve. */
+  readonly isUnresolved?: true
+  /** Its host's epmd lists no node. */
+  readonly isHostEmpty?: true
 }
 
 /** What was last seen of an expected member or an unnamed address: see sightings.ts. */

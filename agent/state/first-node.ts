@@ -4,6 +4,9 @@
 // It stays ready while peers come and go, because each new pod is unreachable for a moment. One peer that refuses it
 // changes nothing either: that peer is not ready, so no node would be left to serve. Two such peers can be a cluster
 // of their own, and then this node is the one that has to join.
+//
+// A name at which another node responds is not a running peer. A node whose own name is in the cluster is ready too,
+// because a rollout stops the old node of that name only then.
 import { basenameOf, type NodeName } from '../../core/model/node-name.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import type { Facts, Sighting } from './facts.ts'
@@ -15,8 +18,11 @@ export function isFirstNode(
   topology: string,
   { roster, sightings, facts }: { roster: Roster; sightings: readonly Sighting[]; facts: Facts },
 ): boolean {
+  const codeOf = (node: NodeName) => facts.failures?.get(node)?.error.code
+  if (roster.peers.some(({ node }) => codeOf(node) === 'duplicate_name')) return true
   if (ownEntry(facts.topologies, topology)?.policy.minPeers !== undefined) return false
-  if (facts.wasFirst?.has(topology)) return sightings.filter(keepsRefusing).length < 2
+  const others = sightings.filter(({ name }) => codeOf(name) !== 'wrong_node')
+  if (facts.wasFirst?.has(topology)) return others.filter(keepsRefusing).length < 2
 
   const sources = sourcesOf(topology, facts)
   const knowsAllPeers =
@@ -30,11 +36,11 @@ export function isFirstNode(
     return names !== 'unknown' && names.every((name) => basenames.has(name))
   }
 
-  const peers = roster.peers.filter(({ state }) => state !== 'leaving')
+  const peers = roster.peers.filter(({ node, state }) => state !== 'leaving' && codeOf(node) !== 'wrong_node')
   return (
     knowsAllPeers &&
     sightings.length > 0 &&
-    sightings.every(({ reach }) => reach === 'stopped') &&
+    others.every(({ reach }) => reach === 'stopped') &&
     // In a partial mesh, only the chosen peers have sightings.
     peers.every(({ node }) => facts.failures?.get(node)?.reach === 'stopped' && isHostEmpty(node))
   )

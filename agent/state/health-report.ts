@@ -3,7 +3,7 @@ import type { Config } from '../../core/config/config.ts'
 import { type HealthReport, MAX_MISSING, type MissingPeer } from '../../core/health/report.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { ownEntry } from '../../core/plan/state.ts'
-import type { Sighting } from './facts.ts'
+import type { FailedDial, Sighting } from './facts.ts'
 import { membersOf } from './members.ts'
 import { keepsRefusing } from './sightings.ts'
 import type { MemberView, Snapshot } from './snapshot.ts'
@@ -38,7 +38,9 @@ export function healthReportOf(topology: string, { snapshot, state, config }: Re
   const seen = new Map(sightings.get(topology)?.map((each) => [each.name, each]))
   const missing = peers
     .filter((peer) => peer.state !== 'connected')
-    .map((peer) => (isOut ? apartFrom(peer) : missingPeer(peer, seen.get(peer.node))))
+    .map((peer) =>
+      isOut ? apartFrom(peer) : missingPeer(peer, seen.get(peer.node), state.dials.failures.get(peer.node)),
+    )
     .sort((a, b) => Number(!a.unexpected) - Number(!b.unexpected) || (a.node < b.node ? -1 : 1))
   return {
     ...countsOf(connected),
@@ -54,11 +56,17 @@ function countsOf(connected: readonly NodeName[]): Counts {
   return { connected: connected.length, ...(firstPeer !== undefined && { firstPeer }) }
 }
 
-function missingPeer({ node, reach, lastError }: MemberView, sighting: Sighting | undefined): MissingPeer {
+function missingPeer(
+  { node, reach, lastError }: MemberView,
+  sighting: Sighting | undefined,
+  dial?: FailedDial,
+): MissingPeer {
   // An agent cannot tell a crash from a shutdown without `rollcall leave`, so a peer that has stopped is no surprise.
   const isLost = reach === 'silent' && sighting?.wasConnected === true
   const isRefusing = reach === 'refuses' || (sighting !== undefined && keepsRefusing(sighting))
-  return { node, ...(lastError && { code: lastError.code }), ...((isLost || isRefusing) && { unexpected: true }) }
+  // The code of the event would make the function blame epmd.
+  const code = dial?.isUnresolved ? 'dns_nxdomain' : lastError?.code
+  return { node, ...(lastError && { code }), ...((isLost || isRefusing) && { unexpected: true }) }
 }
 
 function apartFrom({ node }: MemberView): MissingPeer {

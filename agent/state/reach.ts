@@ -39,6 +39,11 @@ export function epmdNamesOf(error: unknown): EpmdNames {
   return causesOf(error).find(({ epmdNames }) => epmdNames !== undefined)?.epmdNames ?? []
 }
 
+/** Whether a dial has failed at the name lookup, which its code does not show. Pass the thrown error itself. */
+export function hasUnresolvedHost(error: unknown): boolean {
+  return causesOf(error).some(({ code }) => code === 'ENOTFOUND' || code === 'EAI_AGAIN')
+}
+
 /** Whether no node is known to run there. */
 export function isAbsent(reach: Reach): boolean {
   return reach === 'stopped' || reach === 'silent'

@@ -5,7 +5,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import { excerpt, listNames } from '../../core/common/excerpt.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { openTcp, type SocketSeam } from '../open-socket.ts'
-import { causeOf, STEP_TIMEOUT_MS, timedOut } from '../socket.ts'
+import { causeOf, isUnresolved, RESOLUTION_ADVICE, STEP_TIMEOUT_MS, timedOut } from '../socket.ts'
 
 /** The default port of epmd, registered with IANA. */
 export const EPMD_PORT = 4369
@@ -205,10 +205,10 @@ function unreachable(options: EpmdOptions, cause: unknown): RollcallError {
   const reason = causeOf(cause).replace(/^connect (\w+) (\S+)$/, (all, code: string, address: string) =>
     address === `${options.host}:${port}` ? code : all,
   )
-  const advice = /\b(ENOTFOUND|EAI_AGAIN)\b/.test(reason)
-    ? 'In the node name, use an IP address or a host that this machine can resolve.'
-    : `Check that the node is running and that TCP ${port} is open.`
-  return new RollcallError('epmd_unreachable', `Cannot reach epmd at ${at(options)} (${reason}). ${advice}`, { cause })
+  const message = isUnresolved(cause)
+    ? `Cannot resolve the host ${options.host} (${reason}). ${RESOLUTION_ADVICE}`
+    : `Cannot reach epmd at ${at(options)} (${reason}). Check that the node is running and that TCP ${port} is open.`
+  return new RollcallError('epmd_unreachable', message, { cause })
 }
 
 function closedWithoutReply(options: EpmdOptions, cause?: unknown): RollcallError {

@@ -3,6 +3,7 @@
 import * as z from 'zod/mini'
 import type { Added } from '../../core/common/added.ts'
 import { excerpt, firstLine } from '../../core/common/excerpt.ts'
+import type { DuplicateNotice } from '../../core/health/claimants.ts'
 import type { HealthReport } from '../../core/health/report.ts'
 import { type Member, mergeMembers } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
@@ -88,6 +89,8 @@ export interface Registered {
   readonly revision: string
   /** The members, if the call asked for them. */
   readonly listing?: Listing
+  /** Set if another running node has this name. */
+  readonly duplicate?: Added<DuplicateNotice>
 }
 
 /** The response of `plan`. */
@@ -193,10 +196,10 @@ export function createClient(options: ClientOptions): Client {
       const path = `${membersPath}/${encodeURIComponent(node)}`
       const headers = wanted ? { Prefer: 'return=representation' } : {}
       const response = await call({ method: 'PUT', path, headers, body: registrationBody(registration) }, rest)
-      const { ttlMs, revision } = parsed(response, registeredDocumentSchema)
+      const { ttlMs, revision, duplicate } = parsed(response, registeredDocumentSchema)
       // An older function ignores the preference.
       const hasMembers = wanted && response.headers.get('preference-applied') === 'return=representation'
-      return { ttlMs, revision, ...(hasMembers && { listing: read(response) }) }
+      return { ttlMs, revision, ...(duplicate && { duplicate }), ...(hasMembers && { listing: read(response) }) }
     },
 
     async leave({ node, id }, rest = {}) {

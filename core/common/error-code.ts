@@ -171,6 +171,7 @@ export type DialErrorCode =
   | 'pair_apart'
   | 'node_stopping'
   | 'name_in_use'
+  | 'duplicate_name'
   | 'not_joined'
   | 'not_listed'
   | 'leaving'

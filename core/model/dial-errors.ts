@@ -61,6 +61,7 @@ export const DIAL_ERRORS: Readonly<Record<DialErrorCode, DialErrorTraits>> = {
   rpc_failed: { shows: 'nothing', cause: 'not_erlang' },
   handshake_nok: { shows: 'nothing', collisionAttempts: 4 },
   connection_lost: { shows: 'nothing', isUnrelatedToNetwork: true, collisionAttempts: 2 },
+  duplicate_name: { shows: 'nothing', isUnrelatedToNetwork: true },
   leaving: { shows: 'nothing', isUnrelatedToNetwork: true },
   aborted: { shows: 'nothing' },
   challenge_reflected: { shows: 'nothing' },

@@ -28,6 +28,8 @@ export interface HandshakeRules {
 export type FailedStep = keyof typeof EXPLANATIONS
 
 const EXPLANATIONS = {
+  name_kind: (from, to) =>
+    `${from} uses long names (-name), so it cannot dial ${to}, whose host has no dot. Use an IP address or a fully qualified host.`,
   resolution: (from, to) => `Name resolution of ${to} fails on ${from}. Check DNS or the hosts file there.`,
   epmd: (from, to) => `${from} gets no port for ${to} from epmd. Check that the firewall lets it reach that epmd.`,
   port: (from, to) => `${from} cannot open the distribution port of ${to}. Check the route and the firewall.`,
@@ -108,6 +110,10 @@ export const PROBE_FUN = `fun(Peer, StepMs) ->
       {ok, [["inet6_tcp"]]} -> {inet6, none};
       {ok, [["inet_tls"]]} -> {inet, TlsOptions(Host)};
       {ok, [["inet6_tls"]]} -> {inet6, TlsOptions(Host)}
+    end,
+    case net_kernel:longnames() =:= true andalso Host -- ".:" =:= Host of
+      true -> Begin(name_kind), throw(failed);
+      false -> ok
     end,
     {Ip, Port} = Locate(Name, Host, Family),
     Begin(port),

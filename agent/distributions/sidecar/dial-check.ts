@@ -8,8 +8,11 @@
 // In a full mesh, two nodes that are not connected have no peer in common. So if their peers overlap, both ping those
 // first. A host resets a connection that it has closed, and the reports then reach nobody. Peers also overlap while
 // `global` completes a join, and then the pings cost one round trip.
+//
+// If the peer's ping of this node's own name gets a response, another running node has that name. A dial would replace
+// its connection, with the same result.
 import type { BeamConfig } from '../../../core/config/config.ts'
-import { describeError } from '../../../core/common/error.ts'
+import { describeError, RollcallError } from '../../../core/common/error.ts'
 import { isPersistent } from '../../../core/model/dial-errors.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
@@ -24,7 +27,7 @@ import { requireReachableMembers } from './join-probe.ts'
 
 /** The check before each dial of one node. */
 export interface DialCheck {
-  /** Rejects only with the signal's reason, `handshake_timeout` or `pair_apart`. A check that cannot be made passes. */
+  /** Rejects only with the signal's reason, `handshake_timeout`, `pair_apart` or `duplicate_name`. Otherwise it passes. */
   run(own: Connection, target: Target): Promise<void>
   /** Call it when a peer is connected. */
   forget(peer: NodeName): void
@@ -61,7 +64,9 @@ export function createDialCheck({ cookie, tls }: Pick<BeamConfig, 'cookie' | 'tl
       const theirs = namesOf(await call(other, 'erlang', 'nodes', [], limits))
       const shared = theirs.filter((node) => node === self || ours.includes(node))
       if (shared.length > 0) {
-        await Promise.all([own, other].map((each) => pingPeers(each, shared, { timeoutMs: PING_MS, signal })))
+        const ping = (relay: Connection) => pingPeers(relay, shared, { timeoutMs: PING_MS, signal })
+        const [, running] = await Promise.all([ping(own), ping(other)])
+        if (running.has(self)) await refuseIfAlone(own, signal)
       } else if (ours.length === 0 || theirs.length === 0) {
         const [newcomer, contact] = ours.length === 0 ? [own, other] : [other, own]
         const others = [...ours, ...theirs].filter((node) => members.has(node))
@@ -82,7 +87,7 @@ export function createDialCheck({ cookie, tls }: Pick<BeamConfig, 'cookie' | 'tl
       } catch (error) {
         target.signal.throwIfAborted()
         const { code } = describeError(error)
-        if (code === 'pair_apart') throw error
+        if (code === 'pair_apart' || code === 'duplicate_name') throw error
         // The node's own dial would hang too, and connect unchecked if the peer resumed meanwhile.
         if (code === 'handshake_timeout') throw error
         if (refusing.size >= MAX_REMEMBERED) refusing.clear()
@@ -90,6 +95,13 @@ export function createDialCheck({ cookie, tls }: Pick<BeamConfig, 'cookie' | 'tl
       }
     },
   }
+}
+
+/** Reads the connections again, because the peer may have connected this very node meanwhile. */
+async function refuseIfAlone(own: Connection, signal: AbortSignal): Promise<void> {
+  if (namesOf(await call(own, 'erlang', 'nodes', [], { timeoutMs: CALL_MS, signal })).length > 0) return
+  const fact = `Another running node named ${own.peer} is in the cluster, so this one stays out until that one stops.`
+  throw new RollcallError('duplicate_name', `${fact} Give each node its own name.`)
 }
 
 /** The peers of such a node probably have one too, and would refuse and log the check. */

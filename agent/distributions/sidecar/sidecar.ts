@@ -18,6 +18,7 @@ import { withDeadline } from '../../../runtime/with-timeout.ts'
 import { createDiagnosis, epmdOf } from '../erlang/diagnosis.ts'
 import type { NodeDistribution } from '../distribution.ts'
 import { askForLinks, namesOf, notConnectedError } from '../erlang/peer-links.ts'
+import { explainStep } from '../erlang/preflight.ts'
 import { DROP_LOG, type WithDropLog } from '../erlang/drop-log.ts'
 import { createEvictions } from '../erlang/evictions.ts'
 import { createIdentity, type WireNames, wireNames } from '../erlang/identity.ts'
@@ -153,6 +154,15 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
     await dialCheck.run(await sidecar.connection(), { peer, port: openPort, members: known, signal })
   }
 
+  async function diagnose(peer: NodeName, signal: AbortSignal): Promise<RollcallError> {
+    // `-name` accepts a host without a dot, and then only the node knows which kind of name it has.
+    const looksShort = !isLongName(self) && !isLongName(peer)
+    if (looksShort && isAtom(await run(['net_kernel', 'longnames'], [], signal), 'true')) {
+      return new RollcallError('name_kind_mismatch', explainStep('name_kind', self, peer))
+    }
+    return await diagnosis.find(peer, signal)
+  }
+
   async function list(): Promise<NodeName[]> {
     const ask = async () => namesOf(await run(config.list ?? ['erlang', 'nodes', 'connected'], []))
     const connected = await (config.list === undefined ? sidecar.listReported(ask) : ask())
@@ -199,7 +209,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
         diagnosis.forget(node)
         return
       }
-      if (config.connect === undefined && isAtom(result, 'false')) throw await diagnosis.find(node, signal)
+      if (config.connect === undefined && isAtom(result, 'false')) throw await diagnose(node, signal)
       throw new RollcallError(
         'connect_failed',
         `${self} cannot connect to ${node}: the connect function returned ${showTerm(result)}.`,

@@ -1,7 +1,11 @@
 // Keeps this node registered with a discovery function or with Consul. A registration is a lease with a TTL, under an id that identifies this run of
 // the node, and is renewed after about a third of the TTL. Invariants: one request is in flight at a time; nothing is renewed after `leave`; and
 // nothing is renewed while another process holds the lease for the same node name, so that the two do not keep replacing each other.
+// A replaced node still sends its report, so that the function knows that both run.
+import type { Claim } from '../../../core/api/lease.ts'
 import { describeError } from '../../../core/common/error.ts'
+import { type Duplicate, DUPLICATE_ADVICE } from '../../../core/health/claimants.ts'
+import type { Notice } from '../../../core/model/notice.ts'
 import type { Member, Observation } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Listing, Registered, Registration } from '../../../clients/typescript/client.ts'
@@ -20,6 +24,10 @@ export interface LeaseKeeper {
   renewEarly(signal: AbortSignal): Promise<void>
   /** Checks in a listing whether another instance of the node holds the lease now. */
   checkHolder(listing: Listing): void
+  /** Whether the function refuses this node's registration until a config changes. */
+  isRefused(): boolean
+  /** The warning while another running node has this name. */
+  notice(): Notice | undefined
   /** Ends the lease, and does not renew it again. Rejects with the function's error. */
   leave(signal: AbortSignal): Promise<void>
 }
@@ -27,9 +35,9 @@ export interface LeaseKeeper {
 /** The calls that a lease needs. */
 export interface LeaseClient {
   register(
-    registration: Registration,
+    registration: Omit<Registration, 'status'> & { status?: Claim['status'] },
     options: { signal: AbortSignal; members: boolean },
-  ): Promise<Pick<Registered, 'ttlMs' | 'listing'>>
+  ): Promise<Pick<Registered, 'ttlMs' | 'listing' | 'duplicate'>>
   leave(lease: Pick<Registration, 'node' | 'id'>, options: { signal: AbortSignal }): Promise<unknown>
 }
 
@@ -112,22 +120,26 @@ export function createLeaseKeeper({
   let leftId: string | undefined
   let failing: string | undefined
   let hasWarned = false
+  let duplicate: Duplicate | undefined
+  // A function before 0.5.0 refuses the report of a replaced node.
+  let takesReplaced = true
+  const duplicateMessage = `More than one running node is named ${self}. ${DUPLICATE_ADVICE}`
   let inFlight: Promise<unknown> = Promise.resolve()
   const isOver = (signal: AbortSignal) => signal.aborted || hasLeft || leftId === id()
 
   async function renew(signal: AbortSignal, wanted: boolean): Promise<Listing | undefined> {
-    if (isOver(signal) || isReplaced) return undefined
+    if (isOver(signal)) return undefined
     const at = address()
     const report = takeReport?.()
     const own = { ...(at && { address: at }), ...(meta && { meta }), ...(report && { report }) }
+    const registration = { node: self, id: id(), ...(ttlMs !== undefined && { ttlMs }), ...own }
+    if (isReplaced) return await reportReplaced(registration, signal)
     const startedAt = clock.now()
     try {
-      const registered = await client.register(
-        { node: self, id: id(), ...(ttlMs !== undefined && { ttlMs }), ...own },
-        { signal, members: wanted },
-      )
+      const registered = await client.register(registration, { signal, members: wanted })
       latest = registeredAt === undefined ? LATEST_AT_FIRST : LATEST
       noteGrant(registered.ttlMs)
+      noteDuplicate(registered.duplicate)
       expiresAt = startedAt + grantedMs
       nextAt = startedAt + (EARLIEST + (latest - EARLIEST) * clock.random()) * grantedMs
       return registered.listing
@@ -136,6 +148,25 @@ export function createLeaseKeeper({
       noteFailure(error)
       return undefined
     }
+  }
+
+  async function reportReplaced(registration: Registration, signal: AbortSignal): Promise<undefined> {
+    if (registration.report === undefined || !takesReplaced) return
+    try {
+      const response = await client.register({ ...registration, status: 'replaced' }, { signal, members: false })
+      noteDuplicate(response.duplicate)
+    } catch (error) {
+      const { code, message } = describeError(error)
+      takesReplaced = code !== 'bad_body'
+      // The lookups report a function that is down.
+      log.debug({ code }, `cannot report that this node is replaced: ${message}`)
+    }
+  }
+
+  function noteDuplicate(current: Duplicate | undefined): void {
+    const isNews = current !== undefined && current.lasting !== duplicate?.lasting
+    if (isNews) log[current.lasting ? 'warn' : 'info']({ source, code: 'duplicate_name' }, duplicateMessage)
+    duplicate = current
   }
 
   function noteGrant(granted: number): void {
@@ -184,11 +215,13 @@ export function createLeaseKeeper({
 
   return {
     announce,
+    isRefused: () => failing === 'no_registry' || failing === 'verb_forbidden',
+    notice: () => duplicate && { kind: 'warning', code: 'duplicate_name', message: duplicateMessage },
 
     async keep(signal) {
       while (!isOver(signal)) {
         const latestMs = latest * grantedMs
-        // A clock that was set back must not delay the renewal. While another instance holds the lease, nothing is sent.
+        // A clock that was set back must not delay the renewal.
         const dueMs = Math.min(nextAt - clock.now(), Math.max(latestMs, retryMs))
         await clock.sleep(isReplaced ? Math.min(latestMs, MAX_RETRY_MS) : dueMs, signal)
         if (!signal.aborted) await announce(signal)
@@ -216,6 +249,7 @@ export function createLeaseKeeper({
         failing = 'replaced'
       }
       isReplaced = isOther
+      takesReplaced ||= !isOther
     },
 
     async leave(signal) {

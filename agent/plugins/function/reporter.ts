@@ -58,6 +58,8 @@ function isSame(first: HealthReport | undefined, second: HealthReport | undefine
 export function createReporter({ self, read, keeper, client, clock, log }: ReporterOptions): Reporter {
   const call = createCaller(client)
   let sent: SentReport = { report: undefined, since: -Infinity, at: -Infinity }
+  // When the last plan request was sent. The report in a refused registration has not arrived.
+  let plannedAt = -Infinity
   let pause = { at: 0, ms: 0 }
   const msSince = (at: number) => Math.abs(clock.now() - at)
 
@@ -67,17 +69,19 @@ export function createReporter({ self, read, keeper, client, clock, log }: Repor
   }
 
   function take(): HealthReport | undefined {
-    noteSent(read())
-    return sent.report
+    const report = read()
+    if (!keeper?.isRefused()) noteSent(report)
+    return report
   }
 
   async function sendIfDue(signal: AbortSignal): Promise<void> {
     const report = read()
     if (report?.expected === undefined) return
     const isKnown = !isNews(report, sent)
-    if (keeper !== undefined) return isKnown ? undefined : await keeper.renewEarly(signal)
-    if ((isKnown && msSince(sent.at) < REFRESH_MS) || msSince(pause.at) < pause.ms) return
+    if (keeper?.isRefused() === false) return isKnown ? undefined : await keeper.renewEarly(signal)
+    if ((isKnown && msSince(plannedAt) < REFRESH_MS) || msSince(pause.at) < pause.ms) return
     noteSent(report)
+    plannedAt = sent.at
     await sendInPlanRequest(report, signal)
   }
 

@@ -6,7 +6,7 @@ import { describeError } from '../../../core/common/error.ts'
 import { factOf } from '../../../core/common/excerpt.ts'
 import { type Member, memberNamed, type Observation } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
-import { remarksOf, upstreamNotice } from '../../../core/model/notice.ts'
+import { type Notice, noticesOf, remarksOf, upstreamNotice } from '../../../core/model/notice.ts'
 import {
   type Asked,
   type Client,
@@ -123,7 +123,7 @@ export function createFunctionSource({
       const registered = await keeper?.announce(signal, { members: true })
       const observation = read(registered ?? (await client.members({ signal })), source)
       // An agent with `watch: false` has no other occasion.
-      if (keeper === undefined) await reporting?.sendIfDue(signal)
+      if (keeper === undefined || keeper.isRefused()) await reporting?.sendIfDue(signal)
       if (keeper !== undefined && self !== undefined && registered === undefined)
         return withOwnLeave(observation, { node: self, id: id ?? singleId, now: context.now() })
       // `rollcall look` should show the registration error that an agent would get.
@@ -237,7 +237,7 @@ async function* follow({ client, lease, reporter, context, clock, read }: Functi
       const hasChanged = listing.revision !== revision
       revision = listing.revision
       if (hasChanged) needsFastPoll(observation)
-      yield observation
+      yield withNotice(observation, lease?.notice())
       const tookMs = Math.max(0, clock.now() - startedAt)
       if (hasChanged) await limit(signal)
       else if (wasInterrupted) continue
@@ -252,6 +252,11 @@ async function* follow({ client, lease, reporter, context, clock, read }: Functi
     done.abort()
     await background
   }
+}
+
+function withNotice(observation: Observation, notice: Notice | undefined): Observation {
+  if (notice === undefined || observation.outcome === 'failed') return observation
+  return { ...observation, ...remarksOf([...noticesOf(observation, observation.members.length), notice]) }
 }
 
 /**

@@ -113,6 +113,19 @@ test('a node is ready beside stopped peers only on current and complete evidence
   }
 })
 
+test('neither another node at a listed name nor one with its own name keeps a node unready', () => {
+  function verdicts(code) {
+    const facts = factsOf(NODE_ROLE, { [A]: 'stopped', [B]: 'refuses' })
+    const failure = facts.failures.get(B)
+    const failures = new Map(facts.failures).set(B, { ...failure, error: { ...failure.error, code } })
+    const snapshot = snapshotOf({ ...facts, failures })
+    return [snapshot.ready.status, healthOf(snapshot).status]
+  }
+  assert.deepEqual(verdicts('cookie_rejected'), ['false', 'false'])
+  assert.deepEqual(verdicts('wrong_node'), ['true', 'false'])
+  assert.deepEqual(verdicts('duplicate_name'), ['true', 'false'])
+})
+
 test('an app is not scaled to zero if its list is from an earlier run, or has only invalid entries', () => {
   const policy = { minPeers: 0 }
   const stored = { ...factsOf(CLUSTER_ROLE, {}, { policy }), pendingTopologies: new Set(['web']) }
