@@ -66,6 +66,6 @@ export const START_FIRST: readonly string[] = [
   'test/lab/sim/{failures,many}.world.test.ts',
   'test/package/{client-deploy,guides}.world.test.ts',
   'test/peers/erlang/cli/{cron,verdicts}.world.test.ts',
-  'test/peers/erlang/{boot,client,controller,mesh,sidecar}/*.world.test.ts',
+  'test/peers/erlang/{boot,client,controller,mesh,mistakes,sidecar}/*.world.test.ts',
   'test/peers/kubernetes/*.world.test.ts',
 ]

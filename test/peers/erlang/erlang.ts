@@ -34,6 +34,8 @@ export interface Peer {
 }
 
 export interface PeerOptions {
+  /** OTP's default, for a node in a network namespace. Otherwise it listens only at the address in its name. */
+  readonly listensEverywhere?: boolean
   /** The full name. If the host has no dot or colon, the node runs with `-sname`, otherwise with `-name`. */
   name: string
   cookie: string
@@ -132,10 +134,11 @@ export function startElixir(options: PeerOptions): Promise<Peer> {
   return startPeer(options, 'elixir', ['--erl', flags, '-e', ELIXIR_LOOP])
 }
 
-function nodeFlags({ name, cookie, isDistributed = true }: PeerOptions): string[] {
+function nodeFlags({ name, cookie, isDistributed = true, listensEverywhere }: PeerOptions): string[] {
   const host = name.slice(name.indexOf('@') + 1)
   const quad = parseIpv4(host)
-  const bound = quad === undefined ? [] : ['-kernel', 'inet_dist_use_interface', `{${quad.join(',')}}`]
+  const bound =
+    quad === undefined || listensEverywhere ? [] : ['-kernel', 'inet_dist_use_interface', `{${quad.join(',')}}`]
   // Without -start_epmd false, a node that finds no epmd would start a daemon that keeps running.
   const named = isDistributed ? [/[.:]/.test(host) ? '-name' : '-sname', name] : []
   return [...named, '-setcookie', cookie, '-start_epmd', 'false', ...bound]
