@@ -1,5 +1,5 @@
 // The health of each topology, as this instance knows it. The route, the page, the metrics and the log all read it
-// here. It queries no source and no store, and nothing else in the function depends on a report.
+// here. It queries no source and no store, and no plan depends on a report.
 import { type Health, deriveHealth } from '../../core/health/health.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'

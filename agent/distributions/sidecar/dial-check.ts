@@ -27,7 +27,7 @@ import { requireReachableMembers } from './join-probe.ts'
 
 /** The check before each dial of one node. */
 export interface DialCheck {
-  /** Rejects only with the signal's reason, `handshake_timeout`, `pair_apart` or `duplicate_name`. Otherwise it passes. */
+  /** Rejects only with the signal's reason, `handshake_timeout`, `pair_apart` or `duplicate_name`. */
   run(own: Connection, target: Target): Promise<void>
   /** Call it when a peer is connected. */
   forget(peer: NodeName): void
@@ -66,7 +66,7 @@ export function createDialCheck({ cookie, tls }: Pick<BeamConfig, 'cookie' | 'tl
       if (shared.length > 0) {
         const ping = (relay: Connection) => pingPeers(relay, shared, { timeoutMs: PING_MS, signal })
         const [, running] = await Promise.all([ping(own), ping(other)])
-        if (running.has(self)) await refuseIfAlone(own, signal)
+        if (ours.length === 0 && running.has(self)) await refuseIfAlone(own, signal)
       } else if (ours.length === 0 || theirs.length === 0) {
         const [newcomer, contact] = ours.length === 0 ? [own, other] : [other, own]
         const others = [...ours, ...theirs].filter((node) => members.has(node))
