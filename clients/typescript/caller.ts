@@ -68,7 +68,7 @@ const MAX_DETAIL = 400
 
 const ADVICE: Readonly<Record<number, string>> = {
   400: 'Correct the request.',
-  401: "Check the token option. rollcall token prints a new one, with the sha256 for the function's auth.",
+  401: "Check token. rollcall token prints a new one, with the sha256 for the function's auth.",
   403: "Check the token's topologies, verbs and nodes in the function's auth.",
   404: 'Check url, and that the function has this topology.',
   409: 'Resolve the conflict and try again.',

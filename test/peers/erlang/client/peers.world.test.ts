@@ -121,7 +121,7 @@ for (const otp of releases) {
         const first = await start(t, FIRST, ['-epmd_module', name])
         await startClient(first, options)
         await until('the error', async () => (await statusOf(first, 'troubles')) !== '#{}')
-        const message = new RegExp(`same cookie, .* that ${name} \\(-epmd_module\\) finds`)
+        const message = new RegExp(`its port 1 is open.* that ${name} \\(-epmd_module\\) finds`)
         assert.match(await statusOf(first, 'troubles'), message)
       })
     }

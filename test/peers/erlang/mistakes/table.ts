@@ -100,7 +100,7 @@ export const MISTAKES: readonly Mistake[] = [
     title: 'A node has no token',
     source: 'names',
     node: () => ({ lacksToken: true }),
-    cause: /(has no token|has none).* the token option/,
+    cause: /Set the token option|has no token\)\. Check token/,
     notForController: 'it has a static source here',
   },
   {
