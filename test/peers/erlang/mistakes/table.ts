@@ -1,4 +1,4 @@
-// Ordinary mistakes with node names, and what must be said about each. docs/guides/troubleshooting.md has the same rows.
+// Ordinary mistakes with names, and what must be said about each. docs/guides/troubleshooting.md has the same rows.
 
 /** How a node departs from `-name app@<its address>`, with the cluster's cookie and a valid token. */
 export interface NodeSettings {
