@@ -3,10 +3,10 @@
 import { type Health, deriveHealth } from '../../core/health/health.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { CachedSource } from '../cache/cached-source.ts'
 import type { SavedState } from '../cache/saved-state.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import type { Registry } from '../registry/registry.ts'
+import { healthInputOf, isCurrent } from './input.ts'
 import { createPlanReports, type PlanReports, readReport } from './reports.ts'
 
 /** What an app does with the health of its topologies. */
@@ -45,50 +45,17 @@ export function createHealthMonitor({ registryOf, now, log, warns, saved }: Moni
     return reports
   }
 
-  /** A query starts only for a request that needs the members, and a frozen one may not have ended since. */
-  function isOutdated(source: CachedSource, { config }: TopologyCache): boolean {
-    const last = source.last()
-    return last !== undefined && last.outcome !== 'failed' && now() - last.at > config.intervalMs + source.limitMs
-  }
-
-  function isCurrent(cache: TopologyCache): boolean {
-    return cache.sources.every((source) => source.last() !== undefined && !isOutdated(source, cache))
-  }
-
   function of(cache: TopologyCache): Health {
-    const health = derive(cache)
+    const health = deriveHealth(healthInputOf(cache, { registry: registryOf(cache), kept: reportsOf(cache) }, now()))
     const key = `warning ${cache.topology}`
     const hasWarned = isWithin(WARNING_INTERVAL_MS, warnedAt.get(cache)) || saved?.get(key) !== undefined
-    if (warns && health.status === 'degraded' && isCurrent(cache) && !hasWarned) {
+    if (warns && health.status === 'degraded' && isCurrent(cache, now()) && !hasWarned) {
       warnedAt.set(cache, now())
       saved?.set(key, true, WARNING_INTERVAL_MS)
       // The alarm in infra/aws/discovery-function.ts matches the end of this line, so `type` comes last.
       log.warn({ topology: cache.topology, type: 'cluster_degraded' }, `cluster degraded: ${health.message}`)
     }
     return health
-  }
-
-  function derive(cache: TopologyCache): Health {
-    const members = cache.snapshot()?.members ?? []
-    const outcomes = cache.sources.map((source) => (isOutdated(source, cache) ? 'partial' : source.last()?.outcome))
-    const [outcome = 'complete', ...others] = new Set(outcomes.map((each) => each ?? 'failed'))
-    const kept = reportsOf(cache)
-    const registry = registryOf(cache)
-    const hasFailure = outcomes.some((each = 'failed') => each === 'failed')
-    const incomplete = cache.sources.filter((_, index) => outcomes[index] !== 'complete')
-    return deriveHealth({
-      members,
-      // A failing source may be the one that lists them.
-      unlisted: hasFailure ? [] : kept.unlisted({ members, now: now() }),
-      hasRegistry: registry !== undefined,
-      partialReason: incomplete.length === 1 ? reasonOfRegistry(incomplete[0], registry) : undefined,
-      outcome: others.length === 0 ? outcome : 'partial',
-      reportOf: (node) => registry?.reportOf(node) ?? kept.reportOf(node),
-      duplicateOf: registry?.duplicateOf,
-      isPartial: (cache.config.mesh ?? 'full') !== 'full',
-      minPeers: cache.config.policy.minPeers,
-      now: now(),
-    })
   }
 
   return {
@@ -101,15 +68,9 @@ export function createHealthMonitor({ registryOf, now, log, warns, saved }: Moni
     },
 
     check(cache) {
-      if (isWithin(CHECK_INTERVAL_MS, checkedAt.get(cache) ?? createdAt) || !isCurrent(cache)) return
+      if (isWithin(CHECK_INTERVAL_MS, checkedAt.get(cache) ?? createdAt) || !isCurrent(cache, now())) return
       checkedAt.set(cache, now())
       of(cache)
     },
   }
-}
-
-/** A registry is partial in the normal course of things, and says why. */
-function reasonOfRegistry(source: CachedSource | undefined, registry: Registry | undefined): string | undefined {
-  const last = source?.last()
-  return source?.id === registry?.id && last?.outcome === 'partial' ? last.reason : undefined
 }
