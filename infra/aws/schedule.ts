@@ -1,11 +1,10 @@
 // Turns the stack's Lambda function into a scheduled controller: VPC access, and an EventBridge rule instead of a URL.
 import { join } from 'node:path'
-import { Duration } from 'aws-cdk-lib'
-import { Rule, Schedule } from 'aws-cdk-lib/aws-events'
-import { LambdaFunction as LambdaTarget } from 'aws-cdk-lib/aws-events-targets'
+import type { Rule } from 'aws-cdk-lib/aws-events'
 import { PolicyStatement } from 'aws-cdk-lib/aws-iam'
 import type { CfnFunction, Function as LambdaFunction } from 'aws-cdk-lib/aws-lambda'
 import { readScheduled } from '../../cli/deploy/index.ts'
+import { invokeEveryMinute } from './every-minute.ts'
 import type { Network } from './network.ts'
 import type { Workload } from './stack.ts'
 
@@ -13,7 +12,6 @@ import type { Workload } from './stack.ts'
 const SCHEDULED_TIMEOUT_MS = 50_000
 // Lambda is close to killing a round that takes this long.
 const SLOW_MS = 0.8 * SCHEDULED_TIMEOUT_MS
-const SCHEDULE_PERIOD = Duration.minutes(1)
 // Lambda needs these for all resources: https://docs.aws.amazon.com/lambda/latest/dg/configuration-vpc.html
 const NETWORK_ACTIONS = [
   'ec2:AssignPrivateIpAddresses',
@@ -43,11 +41,5 @@ function schedule(lambda: LambdaFunction, network: Network): Rule {
   const resource = lambda.node.defaultChild as CfnFunction
   resource.vpcConfig = network
   lambda.addToRolePolicy(new PolicyStatement({ actions: NETWORK_ACTIONS, resources: ['*'] }))
-  // The next invocation serves as the retry. A real retry would overlap with it, under the same node name.
-  const once = { retryAttempts: 0, maxEventAge: SCHEDULE_PERIOD }
-  lambda.configureAsyncInvoke(once)
-  return new Rule(lambda.stack, 'Schedule', {
-    schedule: Schedule.rate(SCHEDULE_PERIOD),
-    targets: [new LambdaTarget(lambda, once)],
-  })
+  return invokeEveryMinute(lambda)
 }
