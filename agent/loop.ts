@@ -124,7 +124,8 @@ export function assembleLoop(initial: Config, seams: HostSeams): AgentLoop {
     if (opened !== undefined) await prepare(opened)
     shutdown.abort()
     await Promise.all(tasks)
-    if (opened !== undefined) await closeResources(opened, { clock, log })
+    // A reload may have replaced the sources meanwhile.
+    if (resources !== undefined) await closeResources(resources, { clock, log })
     events.close()
   }
 

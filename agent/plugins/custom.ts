@@ -24,12 +24,12 @@ const UNHANDLED_ADVICE = "Listen for 'error' on its connections, and await its p
 
 /**
  * Loads a plugin from a file or an npm package, both resolved from the config's directory. Throws `config` if the module is missing, has no
- * plugin, or the plugin refuses its options.
+ * plugin, or the plugin refuses its options. The instance ends when `lifetime` aborts.
  */
-export async function loadCustomSource(config: SourceConfig): Promise<Source<unknown>> {
+export async function loadCustomSource(config: SourceConfig, lifetime?: AbortSignal): Promise<Source<unknown>> {
   const { where = { file: 'rollcall.yaml', path: ['source', config.id] } } = config
   try {
-    return await openSource(config, where)
+    return await openSource(config, where, lifetime)
   } catch (error) {
     throw locatedError(error, where.raw, { file: where.file, env: {} })
   }
@@ -38,6 +38,7 @@ export async function loadCustomSource(config: SourceConfig): Promise<Source<unk
 async function openSource(
   { id, kind, options: given }: SourceConfig,
   where: NonNullable<SourceConfig['where']>,
+  lifetime: AbortSignal | undefined,
 ): Promise<Source<unknown>> {
   const fail = (sentence: string) => configError(where.file, where.path, sentence)
   /** The log of the last call. An error before the first one is reported by that call. */
@@ -47,7 +48,10 @@ async function openSource(
     log?.error({ source: id, err: cause }, message)
     return new RollcallError('source_threw', message, { cause })
   })
-  const load = () => scope.run(() => importPlugin(kind, dirname(where.file), fail))
+  // The plugin gets a signal of its own, so that its listeners run in its scope.
+  const own = new AbortController()
+  lifetime?.addEventListener('abort', () => scope.run(() => own.abort()))
+  const load = () => scope.run(() => importPlugin(kind, { directory: dirname(where.file), signal: own.signal }, fail))
   const plugin = await withDeadline(load, { ms: LOAD_TIMEOUT_MS, expected: 'the plugin to load' }).catch(
     (error: unknown) => {
       const { code, message } = describeError(error)

@@ -8,15 +8,16 @@ import { isSourcePath } from '../../core/sources/custom.ts'
 import type { SourcePlugin } from './plugin.ts'
 
 type MakeConfigError = (sentence: string) => RollcallError
+type Factory = (this: { readonly signal: AbortSignal }) => unknown
 type ModuleExports = Readonly<Record<string, unknown>>
 
 /**
  * Imports the file or npm package that `kind` names, resolved from `directory`, and returns its plugin. Throws the error that `fail` makes if
- * there is none.
+ * there is none. A factory gets `signal`, which ends its instance.
  */
 export async function importPlugin(
   kind: string,
-  directory: string,
+  { directory, signal }: { directory: string; signal: AbortSignal },
   fail: MakeConfigError,
 ): Promise<SourcePlugin<unknown>> {
   const loaded = isSourcePath(kind)
@@ -28,7 +29,8 @@ export async function importPlugin(
       `the plugin needs a default export or one named source (its exports: ${Object.keys(loaded).join(', ') || 'none'})`,
     )
   }
-  return requirePlugin(typeof exported === 'function' ? await create(exported as () => unknown, fail) : exported, fail)
+  const plugin = typeof exported === 'function' ? await create(exported as Factory, signal, fail) : exported
+  return requirePlugin(plugin, fail)
 }
 
 async function importFile(file: string, fail: MakeConfigError): Promise<ModuleExports> {
@@ -73,11 +75,14 @@ function exportOf(loaded: ModuleExports): unknown {
   return exported?.['default'] ?? exported?.['source'] ?? exported
 }
 
-async function create(factory: () => unknown, fail: MakeConfigError): Promise<unknown> {
+async function create(factory: Factory, signal: AbortSignal, fail: MakeConfigError): Promise<unknown> {
   try {
-    return await factory()
+    // Not as an argument: a factory may have optional parameters of its own, such as a client for its tests.
+    return await factory.call({ signal })
   } catch (cause) {
-    throw fail(`the plugin's factory function failed: ${reasonOf(cause)}`)
+    const isPortInUse = (cause as NodeJS.ErrnoException | undefined)?.code === 'EADDRINUSE'
+    const advice = isPortInUse ? '. If its previous instance has the port, restart the agent, or listen in watch' : ''
+    throw fail(`the plugin's factory function failed: ${reasonOf(cause)}${advice}`)
   }
 }
 

@@ -58,6 +58,8 @@ export interface OpenSource {
   readonly sendReport?: (signal: AbortSignal) => Promise<void>
   /** Reloads the source after the node has left and restarted, so that the source announces it under a new id. */
   readonly restart: () => Promise<void>
+  /** Ends a plugin's instance. A watch or a lookup ends with its own signal, which should abort first. */
+  readonly close: () => void
 }
 
 /** For which node and topology a source is opened, and how it is queried. */
@@ -90,20 +92,22 @@ export interface OpenSourceOptions {
   load?: (source: SourceConfig) => Promise<Source<unknown>>
 }
 
+/** One loaded copy of a source, with its own state. */
+interface Instance {
+  readonly source: Source<unknown>
+  readonly sendReport: FunctionSource['sendReport'] | undefined
+  readonly end: () => void
+}
+
 // A source has its own timeouts, and their messages say more. This one is for a source that hangs in spite of them.
 const LOOKUP_TIMEOUT_MS = 30_000
 
 /** Loads a source and makes its context. Throws `config` if an agent cannot query this kind of source. */
 export async function openSource(config: SourceConfig, options: OpenSourceOptions): Promise<OpenSource> {
-  const { topology, intervalMs, self, address, log, clock = systemClock, load = loadSource, listenMs } = options
-  let sendReport: FunctionSource['sendReport'] | undefined
-  async function loadRedacted(): Promise<Source<unknown>> {
-    const loaded: Source<unknown> & Partial<Pick<FunctionSource, 'sendReport'>> = await load(config)
-    if (config.kind === 'function') sendReport = loaded.sendReport
-    return withRedaction(loaded, config.options)
-  }
-  let source = await loadRedacted()
-  let replaced = new AbortController()
+  const { topology, intervalMs, self, address, log, clock = systemClock, load, listenMs } = options
+  let instance = await loadInstance(config, load)
+  let isClosed = false
+  let interruption = new AbortController()
   let ttlMs = Infinity
   const { now } = clock
   const context = {
@@ -117,7 +121,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     ...(intervalMs > 0 && { intervalMs }),
     ...(options.followsTtl && { onTtl: (ms = Infinity) => void (ttlMs = Math.min(ttlMs, ms)) }),
     // A custom loader may return a user's source, which emits events as a plugin does.
-    log: options.load === undefined ? log : createPluginLog(log),
+    log: load === undefined ? log : createPluginLog(log),
     ...transports,
     fetch: fetchFor(config.options, transports, `source ${config.id}`),
   }
@@ -125,6 +129,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
   const { timeout } = config.options
   const timeoutMs = Math.max(LOOKUP_TIMEOUT_MS, 2 * (typeof timeout === 'number' ? timeout : 0), 2 * (listenMs ?? 0))
   const createCurrentLookup = () => {
+    const { source } = instance
     const queryable = source.look ? source : { ...source, look: lookupFromWatch(source, listenMs) }
     return createLookup(queryable, { options: given, context, clock, timeoutMs })
   }
@@ -139,50 +144,97 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     return track(await currentLookup(signal))
   }
 
-  async function* follow(signal: AbortSignal): AsyncGenerator<Observation> {
-    const { signal: restarted } = replaced
-    const stream = source.watch?.(given, { ...context, signal: AbortSignal.any([signal, restarted]) })
-    for await (const observation of stream ?? []) yield track(requireObservation(observation, config.id))
-    if (restarted.aborted && !signal.aborted) yield* follow(signal)
+  function isPolled(): boolean {
+    const { source } = instance
+    if (source.watch === undefined || intervalMs === 0) return true
+    // With `watch: false` a source that could watch is polled.
+    return config.options.watch === false && source.look !== undefined
   }
 
+  async function* follow(signal: AbortSignal): AsyncGenerator<Observation> {
+    const stream = instance.source.watch?.(given, { ...context, signal })
+    for await (const observation of stream ?? []) yield track(requireObservation(observation, config.id))
+  }
+
+  async function* watch(outer: AbortSignal): AsyncGenerator<Observation> {
+    for (;;) {
+      const { signal: interrupted } = interruption
+      const signal = AbortSignal.any([outer, interrupted])
+      yield* isPolled() ? poll(look, { intervalMs, ttlMs: () => ttlMs, signal, clock }) : follow(signal)
+      if (outer.aborted || !interrupted.aborted) return
+    }
+  }
+
+  function restartWatch(): void {
+    interruption.abort()
+    interruption = new AbortController()
+  }
+
+  const { source: first } = instance
   return {
     id: config.id,
     topology,
     look,
     hasListed: () => hasListed,
     // A source that announces a node can also announce its leave. What a plugin does is not known.
-    mayAnnounce: self !== undefined && (source.leave !== undefined || isPlugin(config.kind)),
-    watch(signal) {
-      // With `watch: false` a source that could watch is polled.
-      const isPolled = intervalMs === 0 || (config.options.watch === false && source.look !== undefined)
-      if (source.watch === undefined || isPolled) return poll(look, { intervalMs, ttlMs: () => ttlMs, signal, clock })
-      return follow(signal)
-    },
+    mayAnnounce: self !== undefined && (first.leave !== undefined || isPlugin(config.kind)),
+    watch,
     // A watch gives an observation in every period, and three may be missing. A throttled poll backs off up to 30 s,
     // and its lookup may take `timeoutMs`.
     silenceMs:
-      intervalMs === 0 ? Infinity : 3 * Math.max(intervalMs, source.periodMs ?? 0) + LOOKUP_TIMEOUT_MS + timeoutMs,
-    ...(source.leave && { leave: async (signal) => await source.leave?.(given, { ...context, signal }) }),
-    sendReport: async (signal) => await sendReport?.(signal),
+      intervalMs === 0 ? Infinity : 3 * Math.max(intervalMs, first.periodMs ?? 0) + LOOKUP_TIMEOUT_MS + timeoutMs,
+    ...(first.leave && { leave: async (signal) => await instance.source.leave?.(given, { ...context, signal }) }),
+    sendReport: async (signal) => await instance.sendReport?.(signal),
     async restart() {
+      let next: Instance
       try {
-        source = await loadRedacted()
+        next = await loadInstance(config, load)
       } catch (error) {
         // A plugin's factory may fail now. Its old instance still lists the nodes.
         log.error({ source: config.id, err: error }, 'cannot reload the source, so it may not announce this node')
         return
       }
+      if (isClosed) return next.end()
+      const previous = instance
+      instance = next
       currentLookup = createCurrentLookup()
-      replaced.abort()
-      replaced = new AbortController()
+      restartWatch()
+      previous.end()
+    },
+    close() {
+      isClosed = true
+      instance.end()
     },
   }
 }
 
-async function loadSource(config: SourceConfig): Promise<Source<unknown>> {
+/** Waits for sources that are opening. If one fails, it rejects at once, and closes the others as they open. */
+export async function allOrNone(opening: readonly Promise<OpenSource>[]): Promise<OpenSource[]> {
+  try {
+    return await Promise.all(opening)
+  } catch (error) {
+    void Promise.allSettled(opening.map(async (source) => (await source).close()))
+    throw error
+  }
+}
+
+async function loadInstance(config: SourceConfig, load: OpenSourceOptions['load']): Promise<Instance> {
+  const lifetime = new AbortController()
+  try {
+    const loading = load === undefined ? loadSource(config, lifetime.signal) : load(config)
+    const loaded: Source<unknown> & Partial<Pick<FunctionSource, 'sendReport'>> = await loading
+    const sendReport = config.kind === 'function' ? loaded.sendReport : undefined
+    return { source: withRedaction(loaded, config.options), sendReport, end: () => lifetime.abort() }
+  } catch (error) {
+    // A plugin's factory has run by the time its options are refused.
+    lifetime.abort()
+    throw error
+  }
+}
+
+async function loadSource(config: SourceConfig, lifetime: AbortSignal): Promise<Source<unknown>> {
   const { id, kind } = config
-  if (isPlugin(kind)) return await (await import('./custom.ts')).loadCustomSource(config)
+  if (isPlugin(kind)) return await (await import('./custom.ts')).loadCustomSource(config, lifetime)
   const load = ownEntry(allSources, kind)
   if (load !== undefined) return await load()
   const kinds = Object.keys(allSources).join(', ')

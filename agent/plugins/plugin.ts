@@ -60,7 +60,8 @@ type OwnUse = {} | null | undefined
 
 /**
  * A source in a file or an npm package. The module exports it as default or as `source`, or exports a function that returns it. That function is
- * called once for each source in the config, so that each has its own state.
+ * called once for each source in the config, so that each has its own state. It gets an `AbortSignal` as
+ * `this.signal`, which aborts when rollcall no longer uses that instance.
  *
  * @example
  * export default { look: () => ['app@10.0.0.5', 'app@10.0.0.6'] } satisfies SourcePlugin

@@ -9,7 +9,7 @@ import { VERSION } from '../../runtime/version.ts'
 import { ownNode } from '../config/node-name.ts'
 import type { Cookies } from '../controller/cookies.ts'
 import type { ClusterDriver, Driver, NodeDriver } from '../distributions/driver.ts'
-import { type OpenSource, type OpenSourceOptions, openSource } from '../plugins/open.ts'
+import { allOrNone, type OpenSource, type OpenSourceOptions, openSource } from '../plugins/open.ts'
 import { healthReportOf } from '../state/health-report.ts'
 import { isMember } from '../state/members.ts'
 import type { Snapshot } from '../state/snapshot.ts'
@@ -78,7 +78,7 @@ export async function openSources(config: Config, options: SourcesOptions): Prom
       }),
     ),
   )
-  return { sources: await Promise.all(opening), controller }
+  return { sources: await allOrNone(opening), controller }
 }
 
 function ofCluster(driver: Driver | undefined): ClusterDriver | undefined {

@@ -61,7 +61,7 @@ interface ResourceOptions {
 
 const CLOSE_TIMEOUT_MS = 5_000
 
-/** Opens the state file, the sources and the driver. The driver comes last, so nothing needs closing if an earlier step fails. */
+/** Opens the state file, the sources and the driver. If it fails, nothing stays open. */
 export async function openResources(
   config: Config,
   seams: ResourceSeams,
@@ -84,10 +84,16 @@ export async function openResources(
   const shared = { self, state, snapshot, clock, events, load, openSocket, driver: () => opened }
   const { sources, controller } = await openSources(config, { ...shared, planState: saved, cookies: undefined })
   const addressOf = (node: NodeName) => addressesIn(state.plan?.state ?? saved).get(node)
-  const driver =
-    seams.driver ??
-    (distribution && driverOf(distribution, role)) ??
-    (await openDriver(config, { self, log, addressOf, ...controller?.seams }))
+  let driver: Driver
+  try {
+    driver =
+      seams.driver ??
+      (distribution && driverOf(distribution, role)) ??
+      (await openDriver(config, { self, log, addressOf, ...controller?.seams }))
+  } catch (error) {
+    for (const source of sources) source.close()
+    throw error
+  }
   opened = driver
   return {
     log,
@@ -113,11 +119,15 @@ export function groupsOf(config: Config, driver: ClusterDriver): GroupOf {
   }
 }
 
-/** Writes the last state and closes the driver. A driver that fails or hangs is logged, and does not keep the agent from stopping. */
+/**
+ * Closes the sources, writes the last state and closes the driver. A driver that fails or hangs is logged, and does not
+ * keep the agent from stopping.
+ */
 export async function closeResources(
-  { driver, writer }: AgentResources,
+  { sources, driver, writer }: AgentResources,
   { clock, log }: { clock: Clock; log: Log },
 ): Promise<void> {
+  for (const source of sources) source.close()
   await writer?.flush()
   try {
     await withDeadline(() => driver.close(), {

@@ -4,7 +4,7 @@ import type { PlanTopology } from '../../core/plan/types.ts'
 import type { Observation } from '../../core/model/member.ts'
 import type { Log } from '../../runtime/log.ts'
 import { findSelf, ownNode } from '../../agent/config/node-name.ts'
-import { openSource } from '../../agent/plugins/open.ts'
+import { allOrNone, openSource } from '../../agent/plugins/open.ts'
 
 // How long a plan listens to a passive source. It is longer than the gossip heartbeat, so that every node is heard.
 const LISTEN_MS = 6_000
@@ -28,9 +28,13 @@ export async function querySources(
   const { config, topology, log, listenMs } = options
   const open = await openerOf(options)
   const self = ownNode(config, findSelf(config, process.env))
-  const opened = await Promise.all(sources.map((source) => open(source, { topology, self, log, listenMs, intervalMs })))
+  const opened = await allOrNone(sources.map((source) => open(source, { topology, self, log, listenMs, intervalMs })))
   const { signal } = new AbortController()
-  return await Promise.all(opened.map((source) => source.look(signal)))
+  try {
+    return await Promise.all(opened.map((source) => source.look(signal)))
+  } finally {
+    for (const source of opened) source.close()
+  }
 }
 
 /** For a controller, the nodes at the listed addresses are asked for their names. */

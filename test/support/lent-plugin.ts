@@ -6,4 +6,6 @@ export function lend(plugin): string {
   return import.meta.filename
 }
 
-export default () => (typeof lent === 'function' ? lent() : lent)
+export default function (...given) {
+  return typeof lent === 'function' ? lent.apply(this, given) : lent
+}
