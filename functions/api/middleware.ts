@@ -3,6 +3,7 @@
 import type { RollcallError } from '../../core/common/error.ts'
 import type { Log, LogLevel } from '../../runtime/log.ts'
 import type { RequestContext } from './context.ts'
+import { NOT_CONNECTED_STATUS } from './strict.ts'
 import { corsHeaders, PREFLIGHT } from '../http/cors.ts'
 import { missingTokenHeader } from '../http/credentials.ts'
 import { withoutHttpcRetry } from '../http/httpc-client.ts'
@@ -79,10 +80,13 @@ export function createMiddleware({ log, now, cors, compress, guard, onResponse }
   }
 }
 
-/** A conflict is normal in a deploy: a renewal crosses the node's leave, or a successor already holds the lease. */
+/**
+ * A conflict is normal in a deploy: a renewal crosses the node's leave, or a successor already holds the lease. So is a
+ * cluster that is not connected.
+ */
 function levelOf(status: number): LogLevel {
   if (status >= 500) return 'error'
-  return status >= 400 && status !== 409 ? 'warn' : 'info'
+  return status >= 400 && status !== 409 && status !== NOT_CONNECTED_STATUS ? 'warn' : 'info'
 }
 
 /** Whether the caller prefers text to JSON. */

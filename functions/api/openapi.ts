@@ -125,12 +125,18 @@ export function openapiDocument(): object {
         get: {
           operationId: 'getHealth',
           summary:
-            'Says whether the members are connected to each other, from their reports. The HTTP status is 200 for connected, degraded and unknown.',
+            'Says whether the members are connected to each other, from their reports. Without strict, the HTTP status is 200 for connected, degraded and unknown.',
           description: LIMITS.health,
-          parameters: [TOPOLOGY],
+          parameters: [
+            TOPOLOGY,
+            query('strict', 'For uptime monitors. With true, 1 or no value, only connected has the HTTP status 200.', {
+              enum: ['', 'true', '1', 'false', '0'],
+            }),
+          ],
           responses: {
             200: json('The health.', 'Health'),
-            ...problems(...DENIALS, 'topology_forbidden', 'unknown_topology'),
+            424: json('Only with strict: the health, whose status is degraded or unknown.', 'Health'),
+            ...problems('bad_query', ...DENIALS, 'topology_forbidden', 'unknown_topology'),
           },
         },
       },

@@ -1,8 +1,10 @@
 // The health of each topology, as this instance knows it. The route, the page, the metrics and the log all read it
-// here. It queries no source and no store, and no plan depends on a report.
+// here. The monitor queries no source or store, and no plan depends on a report.
 import { type Health, deriveHealth } from '../../core/health/health.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
+import { waitAtMost } from '../../runtime/with-timeout.ts'
+import { DEADLINE_MS } from '../cache/deadline.ts'
 import type { SavedState } from '../cache/saved-state.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -73,4 +75,13 @@ export function createHealthMonitor({ registryOf, now, log, warns, saved }: Moni
       of(cache)
     },
   }
+}
+
+/**
+ * Waits for the sources if their responses are too old for a verdict. Whatever raises an alert may be the only caller,
+ * and with the usual brief wait it would find a slow source outdated every time.
+ */
+export async function untilCurrent(cache: TopologyCache, now: number): Promise<void> {
+  if (isCurrent(cache, now)) return
+  await waitAtMost(DEADLINE_MS, Promise.all(cache.sources.flatMap((source) => source.due() ?? [])))
 }

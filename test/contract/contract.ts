@@ -89,6 +89,18 @@ export function describeContract({ name, start, registry, waits, skip = false }:
       assert.deepEqual([description.status, await description.json()], [200, openapi])
     })
 
+    it('gives an uptime monitor the verdict as an uncached status, for GET and HEAD', async () => {
+      const expected = { 'dead/health?strict': 424, 'dead/health': 200, 'empty/health?strict': 200 }
+      const headers = { authorization: `Bearer ${READER_TOKEN}` }
+      for (const [path, status] of Object.entries(expected)) {
+        for (const method of ['GET', 'HEAD']) {
+          const response = await host.fetch(`/v1/topologies/${path}`, { method, headers })
+          const actual = [response.status, response.headers.get('cache-control'), (await response.text()) === '']
+          assert.deepEqual(actual, [status, 'no-store', method === 'HEAD'], `${method} ${path}`)
+        }
+      }
+    })
+
     it('queries no source for callers without a known token', async () => {
       const members = '/v1/topologies/steady/members'
       for (const headers of [{}, { authorization: 'Bearer guess' }]) {
@@ -274,7 +286,19 @@ export function describeContract({ name, start, registry, waits, skip = false }:
       const { topologies } = topologiesDocumentSchema.parse(await (await get('/v1/topologies')).json())
       assert.deepEqual(
         topologies.map(({ topology }) => topology),
-        ['steady', 'brisk', 'held', 'broken', 'fixed', 'mixed', 'mixedRegistry', 'registered', 'crowded'],
+        [
+          'steady',
+          'brisk',
+          'held',
+          'broken',
+          'fixed',
+          'mixed',
+          'mixedRegistry',
+          'registered',
+          'crowded',
+          'dead',
+          'empty',
+        ],
       )
     })
 
@@ -363,6 +387,8 @@ function configFor(server: string, store: object): object {
     mixedRegistry: { interval: '1h', sources: [...mixed, { registry }] },
     registered: { interval: '1h', sources: [{ registry }] },
     crowded: { interval: '1h', sources: [{ registry }], policy: { maxMembers: 2 } },
+    dead: { interval: '1h', sources: [{ registry }] },
+    empty: { sources: ['none'], policy: { minPeers: 0 } },
     hidden: { interval: '1h', sources: [{ registry }] },
   }
   const visible = Object.keys(topologies).filter((topology) => topology !== 'hidden')

@@ -19,8 +19,14 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const DOCUMENT = join(ROOT, 'functions/public/openapi.json')
 const MODULES = join(ROOT, 'test/peers/node_modules')
 const REQUESTS = 10
-// An invalid body may also be too large (413), which schemathesis does not expect by default.
-const SETTINGS = '[checks]\nnegative_data_rejection.expected-statuses = [400, 401, 403, 404, 405, 409, 413, 429, 503]\n'
+// By default, schemathesis expects neither 413 for an invalid body nor 424 for a valid request.
+const SETTINGS = `[checks]
+negative_data_rejection.expected-statuses = [400, 401, 403, 404, 405, 409, 413, 429, 503]
+
+[[operations]]
+include-operation-id = "getHealth"
+checks.positive_data_acceptance.expected-statuses = [200, 404, 424]
+`
 
 interface Served {
   readonly url: string

@@ -1,0 +1,67 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+import { FRESH_WAIT_MS } from '../../../functions/cache/deadline.ts'
+import { apart, nodesOf, reportOf, WHOLE, type Wiring } from '../../support/reports.ts'
+import { complete, createScripted, topologiesOf } from '../../support/scripted.ts'
+import { refusal, setUp } from '../registry/registry-app.ts'
+
+const HEALTH = '/v1/topologies/web/health'
+const NODES = nodesOf(3)
+
+describe('GET health?strict', { timeout: 60_000 }, () => {
+  it('has the status 424 unless the cluster is connected, and the body of the plain route', async () => {
+    const { app, clock, put } = setUp()
+    async function run(wiring: Wiring): Promise<void> {
+      for (let round = 0; round < 8; round++) {
+        clock.pass(5_000)
+        for (const node of NODES) await put(node, { id: '1', report: reportOf(node, NODES, wiring) })
+      }
+    }
+    async function verdict(): Promise<unknown[]> {
+      const [strict, plain] = [await app.request(`${HEALTH}?strict`), await app.request(HEALTH)]
+      const body = await strict.json()
+      assert.deepEqual([plain.status, await plain.json()], [200, body])
+      return [strict.status, body.status]
+    }
+    await run(apart([[NODES[0]]], { code: 'cookie_rejected', unexpected: true }))
+    assert.deepEqual(await verdict(), [424, 'degraded'])
+    await run(WHOLE)
+    assert.deepEqual(await verdict(), [200, 'connected'])
+    clock.pass(20_000)
+    assert.deepEqual(await verdict(), [424, 'unknown'])
+  })
+
+  it('takes the usual forms of a flag, and refuses any other', async () => {
+    const { app } = setUp()
+    const statusOf = async (query: string) => (await app.request(`${HEALTH}?${query}`)).status
+    for (const query of ['strict=', 'strict=true', 'strict=True', 'strict=1', 'strict&t=1', 't=1&strict']) {
+      assert.equal(await statusOf(query), 424, query)
+    }
+    for (const query of ['strict=false', 'strict=0']) assert.equal(await statusOf(query), 200, query)
+    assert.deepEqual(await refusal(app.request(`${HEALTH}?strict=ture`)), [400, 'bad_query'])
+  })
+
+  it('logs no warning for a 424', async () => {
+    const { app, log } = setUp()
+    await app.request(`${HEALTH}?strict`)
+    assert.equal(log.lines.find(({ fields }) => fields.status === 424).level, 'info')
+  })
+
+  it('waits for a slow source if nobody else has called lately', async (t) => {
+    const { source, say } = createScripted(complete())
+    const topologies = topologiesOf({ web: { sources: [{ static: { nodes: NODES } }], policy: { minPeers: 0 } } })
+    const { app, clock } = setUp({ topologies, loaders: { static: async () => source } })
+    await app.request(HEALTH)
+    clock.pass(60_000)
+    const slow = Promise.withResolvers<void>()
+    say((context) => slow.promise.then(() => complete()(context)))
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const response = app.request(`${HEALTH}?strict`)
+    await setImmediate()
+    t.mock.timers.tick(2 * FRESH_WAIT_MS)
+    await setImmediate()
+    slow.resolve()
+    assert.equal((await response).status, 200)
+  })
+})
