@@ -5,7 +5,7 @@ import { splitsByBasename } from '../../core/config/controller.ts'
 import { basenameOf, type NodeName } from '../../core/model/node-name.ts'
 import type { PlanTopologyReport } from '../../core/plan/types.ts'
 import type { GroupReport } from './agent-plan.ts'
-import type { Facts, GroupOf } from './facts.ts'
+import type { Facts, GroupOf, Sighting } from './facts.ts'
 import { isAbsent } from './reach.ts'
 
 /** The groups that follow from the config of a controller alone. */
@@ -15,14 +15,16 @@ export function configuredGroups({ topologies }: Pick<Config, 'topologies'>): Gr
 }
 
 /**
- * Sorts the connected nodes and those in `wanted` into groups. The topology is formed only if the plan says so, one group is a cluster, and none
- * is broken. A group whose nodes have all shut down in order is not broken.
+ * Sorts the connected and the listed nodes of a controller into groups. They are sound if one is a cluster, and none is
+ * broken. A group whose nodes have all shut down in order is not broken.
  */
 export function judgeGroups(
   report: PlanTopologyReport,
-  { wanted, groupOf, minPeers }: { wanted: readonly NodeName[]; groupOf: GroupOf; minPeers: number | undefined },
-  { role, links = new Set(), failures, silent, ended, isDryRun = false }: Facts,
-): { groups: GroupReport[]; formed: boolean } {
+  { sightings, minPeers }: { sightings: readonly Sighting[]; minPeers: number | undefined },
+  { role, groupOf, links = new Set(), failures, silent, ended, isDryRun = false }: Facts,
+): { groups: GroupReport[]; areSound: boolean } | undefined {
+  if (groupOf === undefined) return undefined
+
   function isFailing(node: NodeName): boolean {
     if (silent?.has(node)) return true
     const failure = failures?.get(node)
@@ -31,6 +33,7 @@ export function judgeGroups(
   }
 
   const hasEnough = (connected: number) => connected >= role.required(minPeers ?? 1)
+  const wanted = sightings.flatMap(({ name, group, isListed }) => (group !== undefined && isListed ? name : []))
   const members = [...new Set([...wanted, ...links])].sort()
   const groups = Array.from(Map.groupBy(members, groupOf), ([name, nodes]): GroupReport => {
     const outside = nodes.filter((node) => !links.has(node) || silent?.has(node))
@@ -44,7 +47,5 @@ export function judgeGroups(
     hasEnough(connected) || (minPeers === undefined && nodes.length === 1 && connected === 1 && !hasVacancy)
   // A short-lived node with a basename of its own, such as a FLAME runner, is a group until its address leaves the source.
   const hasEnded = ({ nodes }: GroupReport) => nodes.every((node) => ended?.has(node))
-  const formed = report.formed && groups.some(isCluster) && groups.every((group) => group.formed || hasEnded(group))
-  // A single group is the topology.
-  return { formed, groups: groups.length === 1 ? groups.map((group) => ({ ...group, formed })) : groups }
+  return { groups, areSound: groups.some(isCluster) && groups.every((group) => group.formed || hasEnded(group)) }
 }

@@ -1,32 +1,20 @@
-// What "formed" and "ready" mean. Ready is what /readyz reports. It does not require all members to be connected, because one bad pod must not make the
-// others unready. /readyz/NODE asks another question: whether that node is connected (verdicts.ts).
-//
-// A topology is **formed** when all of these hold. `plan()` checks the first two (`isFormed` in core/plan/report.ts), and groups.ts the third.
-// 1. The node has `minPeers` connected peers, 1 by default; a controller has `minPeers` + 1 connected nodes. If `minPeers` is not set, a node with no
-//    peer to connect to is formed too.
-// 2. Every source has responded at least once. One that has only failed is excused if the node has enough peers anyway.
-// 3. At a controller, which keeps one cluster (a *group*) for each basename and cookie: one group has enough connected nodes, and so does every group
-//    with a node that keeps failing. A silent node counts as failing, not as connected. A group whose nodes have all shut down in order is excused.
-//
-// Nodes that a failing source has lost track of still count as missing (sightings.ts). With `minPeers: 0`, a controller
-// whose sources list no node is formed too (snapshot.ts).
+// What "ready" means, which /readyz reports. It does not require all members to be connected, because one bad pod must
+// not make the others unready. /readyz/NODE asks another question: whether that node is connected (verdicts.ts).
 //
 // An agent is **ready** when all of these hold:
 // 1. Its connections are known and it has a plan. Otherwise readiness is `unknown`, which no reader reports as fine.
 // 2. Its last plan does not say `leave`, and its node does not stay out because of an unreachable pair. After `rollcall leave`, the agent can stay ready
 //    until the round that follows the announcement (leave.ts).
-// 3. Every topology is formed, or is *latched*: it was formed earlier, and `policy.readiness` is `latched`, the default. So a node that loses its peers
-//    keeps serving. The latch is released when the node leaves or its connections cannot be listed. A controller never latches.
-//    The first node of a cluster (first-node.ts) is treated like a latched one.
+// 3. Every topology is formed (formed.ts), or is *latched*: it was formed earlier, and `policy.readiness` is `latched`,
+//    the default. So a node that loses its peers keeps serving. The latch is released when the node leaves or its
+//    connections cannot be listed. A controller never latches. The first node of a cluster (first-node.ts) is treated
+//    like a latched one.
 import type { ErrorInfo } from '../../core/common/error.ts'
 import { joinMessages } from '../../core/common/excerpt.ts'
 import { ownEntry } from '../../core/plan/state.ts'
-import type { AgentPlan } from './agent-plan.ts'
 import type { Facts, Sightings } from './facts.ts'
 import { isFirstNode } from './first-node.ts'
-import { listWithCodes, whyNotFormed } from './formation.ts'
 import { type Roster, rosterOf } from './peers.ts'
-import { missingUnlisted } from './sightings.ts'
 
 /** Whether something holds, and the cause unless it is known to. */
 export type Condition = { readonly status: 'true' } | ({ readonly status: 'false' | 'unknown' } & Readonly<ErrorInfo>)
@@ -47,9 +35,9 @@ export interface Readiness {
   readonly causes: readonly NotReadyCause[]
 }
 
-/** What readiness is judged from. `plan` has the groups of a controller. */
+/** What readiness is judged from. */
 interface Evidence {
-  readonly plan: AgentPlan | undefined
+  readonly verdicts: ReadonlyMap<string, { readonly formed: Condition }>
   readonly roster: Roster
   readonly sightings: Sightings
   readonly facts: Facts
@@ -64,10 +52,10 @@ export const HAS_LEFT = { code: 'leaving', message: 'This node has left its clus
 
 /** Applies the definitions above. */
 export function judgeReadiness(evidence: Evidence): Readiness {
-  const { plan, facts } = evidence
+  const { verdicts, facts } = evidence
   // A failure to plan leaves the connections as they are, so it makes only a first plan unknown.
-  const unknown = unknownIf(facts.linksError ?? (plan === undefined ? (facts.planError ?? NO_PLAN) : undefined))
-  const formed = new Map(Object.keys(facts.topologies).map((name) => [name, unknown ?? judgeFormed(name, evidence)]))
+  const unknown = unknownIf(facts.linksError ?? (facts.plan === undefined ? (facts.planError ?? NO_PLAN) : undefined))
+  const formed = new Map(Array.from(verdicts, ([name, verdict]) => [name, unknown ?? verdict.formed]))
   const unformed = [...formed].flatMap(([topology, { status }]) => (status === 'false' ? topology : []))
   const firstIn = new Set(unformed.filter((topology) => isReadyAsFirst(topology, evidence)))
   const causes = unknown === undefined ? whyNotReady({ formed, firstIn }, facts) : [describeUnknown(unknown)]
@@ -92,17 +80,6 @@ export function unknownIf(error: ErrorInfo | undefined): (Condition & ErrorInfo)
 
 function describeUnknown({ code, message }: ErrorInfo): NotReadyCause {
   return { message: code === NO_PLAN.code ? message : `${code}: ${message}` }
-}
-
-function judgeFormed(topology: string, { plan, roster, sightings, facts }: Evidence): Condition {
-  const report = ownEntry(plan?.topologies ?? {}, topology) ?? { formed: false, sources: {} }
-  if (report.formed) return TRUE
-  const { role, topologies } = facts
-  const minPeers = ownEntry(topologies, topology)?.policy.minPeers
-  const state = { roster: rosterOf(topology, roster), groups: plan?.groups ?? [], role, minPeers }
-  const unlisted = missingUnlisted(sightings.get(topology) ?? [], role.required(minPeers ?? 1))
-  const lastListed = unlisted.length > 0 ? `Listed earlier, and still missing: ${listWithCodes(unlisted)}.` : ''
-  return isNot('not_formed', joinMessages([whyNotFormed(report, state), lastListed].filter(Boolean)))
 }
 
 function mayLatch(topology: string, { role, topologies }: Facts): boolean {

@@ -4,11 +4,8 @@
 // keeps dialling it: the source may be wrong, and a node that restarts must find its way back. It counts again as soon
 // as it is listed or shows that it runs.
 import type { NodeName } from '../../core/model/node-name.ts'
-import { ownEntry } from '../../core/plan/state.ts'
-import type { AgentPlan } from './agent-plan.ts'
 import type { Facts } from './facts.ts'
-import { listedNodes, membersOf } from './members.ts'
-import { countConnected, type Roster, rosterOf } from './peers.ts'
+import { listedNodes } from './members.ts'
 
 /** The members of the plan that are retired. */
 export function retiredNodes(facts: Pick<Facts, 'plan' | 'links' | 'failures' | 'ended'>): Set<NodeName> {
@@ -30,31 +27,4 @@ export function retiredNodes(facts: Pick<Facts, 'plan' | 'links' | 'failures' | 
   if (stopped.length === 0) return new Set()
   const listed = listedNodes(plan.state)
   return new Set(stopped.filter((node) => !listed.has(node)))
-}
-
-/** Returns the plan with `formed` for each topology in which the last node lacks only retired peers. */
-export function excuseRetired(
-  plan: AgentPlan,
-  retired: ReadonlySet<NodeName>,
-  { roster, facts }: { roster: Roster; facts: Facts },
-): AgentPlan {
-  if (retired.size === 0) return plan
-
-  function isAlone(topology: string): boolean {
-    const { connected, total } = countConnected(rosterOf(topology, roster))
-    const sources = Object.values(ownEntry(plan.state.topologies, topology)?.sources ?? {})
-    return (
-      connected === total &&
-      connected === facts.role.required(0) &&
-      ownEntry(facts.topologies, topology)?.policy.minPeers === undefined &&
-      sources.every(({ answeredAt }) => answeredAt !== undefined) &&
-      membersOf(plan.state, topology).some((node) => retired.has(node))
-    )
-  }
-
-  const reports = Object.entries(plan.topologies).map(([topology, report]) => [
-    topology,
-    { ...report, formed: report.formed || isAlone(topology) },
-  ])
-  return { ...plan, topologies: Object.fromEntries(reports) }
 }

@@ -7,26 +7,25 @@
 // | member        | It is or was listed, and is not forgotten (members.ts) or retired (retired.ts)                                  |
 // | expected      | It is a member that should be connected: not leaving, not removed, and chosen if the mesh is partial            |
 // | connected     | It is in the last list of connections. At a controller: in its group's mesh, and not silent                     |
-// | formed, ready | See ready.ts                                                                                                    |
+// | formed, ready | See formed.ts and ready.ts                                                                                      |
 // | all connected | Every expected member is connected, and no listed address is unnamed                                            |
 //
 // Invariant: while the connections cannot be listed, the last three rows are `unknown`, and no reader reports `unknown` as fine. verdicts.ts has what the
 // commands and routes make of them.
 import type { ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { ownEntry } from '../../core/plan/state.ts'
 import { type AgentPlan, withOutcomes } from './agent-plan.ts'
 import { withLastDisconnect } from './drops.ts'
-import type { Facts, Sighting, Sightings, UnnamedAddress } from './facts.ts'
+import type { Facts, Sightings, UnnamedAddress } from './facts.ts'
 import { describeConnected } from './formation.ts'
-import { judgeGroups } from './groups.ts'
+import { type FormedVerdict, judgeFormed } from './formed.ts'
 import { departingNodes, isSelfUnlisted, listedNodes, membersOf } from './members.ts'
-import { describeSilence, isMissing, type PeerReport, peersOf, type Roster } from './peers.ts'
-import { isAbsent, type Reach } from './reach.ts'
+import { describeSilence, isMissing, type PeerReport, peersOf, type Roster, rosterOf } from './peers.ts'
+import type { Reach } from './reach.ts'
 import { type Condition, HAS_LEFT, isNot, judgeReadiness, NO_PLAN, type Readiness, TRUE, unknownIf } from './ready.ts'
-import { excuseRetired, retiredNodes } from './retired.ts'
+import { retiredNodes } from './retired.ts'
 import type { Role } from './role.ts'
-import { keepsRefusing, missingUnlisted, sightingsOf, sourcesOf } from './sightings.ts'
+import { sightingsOf } from './sightings.ts'
 
 /** A member other than this node. */
 export interface MemberView extends PeerReport {
@@ -89,12 +88,16 @@ export function snapshotOf(facts: Facts): Snapshot {
   const roster = { peers, unnamed }
   const expected = expectedMembers(peers, facts)
   const members = viewMembers(peers, { expected, connections, facts })
-  const excused = decided && excuseRetired(decided, retired, { roster, facts })
-  const grouped = excused && withGroups({ ...excused, ...(facts.isPaused && { paused: true }) }, members, facts)
   const sightings = sightingsOf(members, facts)
-  const plan = grouped && withSightings(grouped, sightings, facts)
+  const verdicts = new Map(
+    Array.from(sightings, ([topology, seen]) => {
+      const evidence = { roster: rosterOf(topology, roster), sightings: seen, retired, facts }
+      return [topology, judgeFormed(topology, evidence)]
+    }),
+  )
+  const plan = decided && withVerdicts({ ...decided, ...(facts.isPaused && { paused: true }) }, verdicts)
   const error = facts.linksError ?? facts.planError
-  const readiness = judgeReadiness({ plan, roster, sightings, facts })
+  const readiness = judgeReadiness({ verdicts, roster, sightings, facts })
   const outsiders = outsidersOf(members, unnamed)
   return {
     at: now,
@@ -182,39 +185,14 @@ function outsidersOf(members: Snapshot['members'], unnamed: readonly UnnamedAddr
   ]
 }
 
-/** At a controller, returns the plan with its groups and the `formed` that follows from them. */
-function withGroups(plan: AgentPlan, members: Snapshot['members'], facts: Facts): AgentPlan {
-  const { groupOf } = facts
-  const [[topology, report] = []] = Object.entries(plan.topologies)
-  if (groupOf === undefined || topology === undefined || report === undefined) return plan
-  const wanted = [...members.values()].flatMap(({ node, isExpected, isListed }) => (isExpected && isListed ? node : []))
-  const minPeers = ownEntry(facts.topologies, topology)?.policy.minPeers
-  const { groups, formed } = judgeGroups(report, { wanted, groupOf, minPeers }, facts)
-  return { ...plan, topologies: { [topology]: { ...report, formed } }, groups }
-}
-
-/** Returns the plan with the `formed` that follows from the sightings. */
-function withSightings(plan: AgentPlan, sightings: Sightings, facts: Facts): AgentPlan {
-  const reports = Object.entries(plan.topologies).map(([topology, report]) => {
-    const seen = sightings.get(topology) ?? []
-    const required = facts.role.required(ownEntry(facts.topologies, topology)?.policy.minPeers ?? 1)
-    const isFormed = report.formed && missingUnlisted(seen, required).length === 0
-    return [topology, { ...report, formed: isFormed || isScaledToZero(topology, seen, facts) }]
-  })
-  return { ...plan, topologies: Object.fromEntries(reports) }
-}
-
-/**
- * Whether `minPeers` is 0, the sources list no node, and none is known to run. An empty response is suspect, so the
- * former nodes are still dialled for a while. Their hosts may be gone by then.
- */
-function isScaledToZero(topology: string, sightings: readonly Sighting[], facts: Facts): boolean {
-  return (
-    ownEntry(facts.topologies, topology)?.policy.minPeers === 0 &&
-    !facts.pendingTopologies?.has(topology) &&
-    sourcesOf(topology, facts).every(({ outcome, skipped }) => outcome === 'complete' && !skipped) &&
-    sightings.every((each) => !each.isListed && isAbsent(each.reach) && !keepsRefusing(each))
-  )
+/** Returns the plan as it is shown, with the verdicts of formed.ts. A controller has one topology. */
+function withVerdicts(plan: AgentPlan, verdicts: ReadonlyMap<string, FormedVerdict>): AgentPlan {
+  const reports = Object.entries(plan.topologies).map(([topology, report]) => [
+    topology,
+    { ...report, formed: verdicts.get(topology)?.formed.status === 'true' },
+  ])
+  const [first] = verdicts.values()
+  return { ...plan, topologies: Object.fromEntries(reports), ...(first?.groups && { groups: first.groups }) }
 }
 
 function judgeAllConnected(

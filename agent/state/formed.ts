@@ -1,0 +1,82 @@
+// The one place that decides whether a topology is *formed*, and says why not. All of these must hold:
+//
+// 1. It has enough nodes, which `plan()` checks (`isFormed` in core/plan/report.ts). Every source has responded, and
+//    the node has `minPeers` peers, 1 by default. Without `minPeers`, a node that has no peer to connect is enough.
+// 2. At a controller, one group is a cluster and none is broken (groups.ts).
+// 3. It does not lack nodes that a failing source has lost track of (sightings.ts).
+//
+// With `minPeers: 0`, a topology whose sources list no node is formed too.
+import { joinMessages } from '../../core/common/excerpt.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import { ownEntry } from '../../core/plan/state.ts'
+import type { PlanTopologyReport } from '../../core/plan/types.ts'
+import type { GroupReport } from './agent-plan.ts'
+import type { Facts, Sighting } from './facts.ts'
+import { listWithCodes, whyNotFormed } from './formation.ts'
+import { judgeGroups } from './groups.ts'
+import { membersOf } from './members.ts'
+import { countConnected, type Roster } from './peers.ts'
+import { isAbsent } from './reach.ts'
+import { type Condition, isNot, TRUE } from './ready.ts'
+import { keepsRefusing, missingUnlisted, sourcesOf } from './sightings.ts'
+
+/** `roster` and `sightings` are those of the topology. */
+interface Evidence {
+  readonly roster: Roster
+  readonly sightings: readonly Sighting[]
+  readonly retired: ReadonlySet<NodeName>
+  readonly facts: Facts
+}
+
+/** The verdict on one topology. Only a controller has `groups`. */
+export interface FormedVerdict {
+  readonly formed: Condition
+  readonly groups: GroupReport[] | undefined
+}
+
+const UNPLANNED: PlanTopologyReport = { formed: false, sources: {} }
+
+/** Applies the definition above. */
+export function judgeFormed(topology: string, evidence: Evidence): FormedVerdict {
+  const { roster, sightings, facts } = evidence
+  const report = ownEntry(facts.plan?.topologies ?? {}, topology) ?? UNPLANNED
+  const minPeers = ownEntry(facts.topologies, topology)?.policy.minPeers
+  const { groups, areSound = true } = judgeGroups(report, { sightings, minPeers }, facts) ?? {}
+
+  function whyNot(): string | undefined {
+    if (minPeers === 0 && report !== UNPLANNED && isScaledToZero(topology, evidence)) return undefined
+    const hasEnough = report.formed || (minPeers === undefined && isLastNode(topology, evidence))
+    const unlisted = missingUnlisted(sightings, facts.role.required(minPeers ?? 1))
+    if (hasEnough && areSound && unlisted.length === 0) return undefined
+    const shortage = whyNotFormed(report, { roster, groups: groups ?? [], role: facts.role, minPeers })
+    const lastListed = unlisted.length > 0 ? `Listed earlier, and still missing: ${listWithCodes(unlisted)}.` : ''
+    return joinMessages([shortage, lastListed].filter(Boolean))
+  }
+
+  const reason = whyNot()
+  return {
+    formed: reason === undefined ? TRUE : isNot('not_formed', reason),
+    // A single group is the topology.
+    groups: groups?.length === 1 ? groups.map((group) => ({ ...group, formed: reason === undefined })) : groups,
+  }
+}
+
+/** Whether one node is left, and the plan still dials its retired peers. */
+function isLastNode(topology: string, { roster, retired, facts }: Evidence): boolean {
+  const { connected, total } = countConnected(roster)
+  return (
+    connected === total &&
+    connected === facts.role.required(0) &&
+    sourcesOf(topology, facts).every(({ answeredAt }) => answeredAt !== undefined) &&
+    membersOf(facts.plan?.state, topology).some((node) => retired.has(node))
+  )
+}
+
+/** Whether the sources list no node, and none is known to run. */
+function isScaledToZero(topology: string, { sightings, facts }: Evidence): boolean {
+  return (
+    !facts.pendingTopologies?.has(topology) &&
+    sourcesOf(topology, facts).every(({ outcome, skipped }) => outcome === 'complete' && !skipped) &&
+    sightings.every((each) => !each.isListed && isAbsent(each.reach) && !keepsRefusing(each))
+  )
+}
