@@ -101,6 +101,7 @@ export async function discover(
   const retired = retiredNodes({
     plan,
     links: connections.links,
+    silent: connections.report?.silent,
     failures: dials.failures,
     ended: connections.report?.ended,
   })

@@ -33,7 +33,7 @@ export function updateFormed(state: AgentState, turn: Turn): void {
   const { since, topologies, epmdNames } = state.formed
   const current = snapshotOf(factsOf(state, turn))
   state.formed.firstIn = current.firstIn
-  state.formed.sightings = current.sightings
+  state.formed.sightings = current.allSightings
   for (const node of epmdNames.keys()) if (!state.dials.failures.has(node)) epmdNames.delete(node)
   for (const [topology, formed] of current.formed) {
     const before = topologies.get(topology) ?? { unformedAt: since, wasFormed: false, isReported: false }

@@ -18,7 +18,7 @@ import { membersOf } from './members.ts'
 import { countConnected, type Roster } from './peers.ts'
 import { isAbsent } from './reach.ts'
 import { type Condition, isNot, TRUE } from './ready.ts'
-import { keepsRefusing, missingUnlisted, sourcesOf } from './sightings.ts'
+import { missingUnlisted, sourcesOf } from './sightings.ts'
 
 /** `roster` and `sightings` are those of the topology. */
 interface Evidence {
@@ -77,6 +77,6 @@ function isScaledToZero(topology: string, { sightings, facts }: Evidence): boole
   return (
     !facts.pendingTopologies?.has(topology) &&
     sourcesOf(topology, facts).every(({ outcome, skipped }) => outcome === 'complete' && !skipped) &&
-    sightings.every((each) => !each.isListed && isAbsent(each.reach) && !keepsRefusing(each))
+    sightings.every((each) => !each.isListed && isAbsent(each.reach))
   )
 }

@@ -3,15 +3,16 @@
 // when its source has failed for long enough. Either would turn a broken cluster into a healthy one.
 //
 // Invariant: only new information clears a sighting. That is a connection, a reply that the node has stopped, a leave,
-// or a complete response without the node. Silence, a failed lookup and the passing of time do not.
+// or a complete response once the plan has forgotten the node. Silence, a failed lookup and time do not.
 //
 // Each snapshot derives its sightings from the earlier ones, and formed-history.ts keeps them. They are not stored.
 import { needsOperator } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { isTrusted, ownEntry, type SourceState } from '../../core/plan/state.ts'
+import { ownEntry, type SourceState } from '../../core/plan/state.ts'
 import type { Facts, Sighting, Sightings, UnnamedAddress } from './facts.ts'
 import { type PeerReport, peersAt } from './peers.ts'
 import type { Reach } from './reach.ts'
+import { droppedIn } from './retired.ts'
 
 // A node that boots or shuts down can fail a handshake, and the dials after it can take this long to show that.
 const LASTING_MS = 30_000
@@ -61,13 +62,11 @@ function sightingsIn(topology: string, members: ReadonlyMap<NodeName, Member>, f
   const earlier = new Map(facts.sightings?.get(topology)?.map((each) => [each.name, each]))
   const sources = sourcesOf(topology, facts)
   const isComplete = sources.every(({ outcome }) => outcome === 'complete')
-  // A response with only this node is suspect, but it is also the normal result of scaling to one.
-  const listsOnlySelf = ({ listed }: SourceState) => listed.length === 1 && listed[0] === facts.self
-  const isBelieved = isComplete && sources.every((source) => isTrusted(source) || listsOnlySelf(source))
+  const dropped = droppedIn(topology, facts)
 
   function listingOf({ name, isListed }: Finding): Sighting['listing'] {
     if (isComplete && isListed) return 'listed'
-    if (isBelieved) return 'delisted'
+    if (dropped.has(name)) return 'delisted'
     const before = earlier.get(name)?.listing ?? 'unknown'
     return isListed && before === 'delisted' ? 'unknown' : before
   }

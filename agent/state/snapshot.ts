@@ -66,6 +66,8 @@ export interface Snapshot extends Roster, Readiness {
   readonly unnamed: readonly UnnamedAddress[]
   readonly outsiders: readonly Outsider[]
   readonly sightings: Sightings
+  /** With those of retired nodes, which count again if a flapping source lists them again. */
+  readonly allSightings: Sightings
   /** Nodes that an operator should know about: see {@link Facts}. */
   readonly unlisted: readonly NodeName[]
   readonly hidden: readonly NodeName[]
@@ -82,18 +84,17 @@ export function snapshotOf(facts: Facts): Snapshot {
   const connections = unknownIf(facts.linksError ?? (facts.links === undefined ? NO_PLAN : undefined)) ?? TRUE
   const decided = facts.plan && withOutcomes(facts.plan, facts.failures, facts.disputes)
   const retired = retiredNodes(facts)
-  const peers = peersOf(decided, links, facts.silent)
-    .filter(({ node }) => !retired.has(node))
-    .map((peer) => withLastDisconnect(peer, facts))
+  const known = peersOf(decided, links, facts.silent).map((peer) => withLastDisconnect(peer, facts))
+  const peers = known.filter(({ node }) => !retired.has(node))
   const roster = { peers, unnamed }
-  const expected = expectedMembers(peers, facts)
-  const members = viewMembers(peers, { expected, connections, facts })
-  const sightings = sightingsOf(members, facts)
-  const verdicts = new Map(
-    Array.from(sightings, ([topology, seen]) => {
-      const evidence = { roster: rosterOf(topology, roster), sightings: seen, retired, facts }
-      return [topology, judgeFormed(topology, evidence)]
-    }),
+  const wanted = expectedMembers(known, facts)
+  const views = viewMembers(known, { expected: wanted, connections, facts })
+  const allSightings = sightingsOf(views, facts)
+  const members = new Map([...views].filter(([node]) => !retired.has(node)))
+  const expected = mapValues(wanted, (nodes) => new Set([...nodes].filter((node) => !retired.has(node))))
+  const sightings = mapValues(allSightings, (seen) => seen.filter(({ name }) => !retired.has(name)))
+  const verdicts = mapValues(sightings, (seen, topology) =>
+    judgeFormed(topology, { roster: rosterOf(topology, roster), sightings: seen, retired, facts }),
   )
   const plan = decided && withVerdicts({ ...decided, ...(facts.isPaused && { paused: true }) }, verdicts)
   const error = facts.linksError ?? facts.planError
@@ -113,6 +114,7 @@ export function snapshotOf(facts: Facts): Snapshot {
     expected,
     outsiders,
     sightings,
+    allSightings,
     unlisted,
     hidden,
     unsynced: facts.unsynced ?? [],
@@ -121,6 +123,13 @@ export function snapshotOf(facts: Facts): Snapshot {
     allConnected:
       unknownIf(error ?? (plan === undefined ? NO_PLAN : undefined)) ?? judgeAllConnected(outsiders, { roster, facts }),
   }
+}
+
+function mapValues<From, To>(
+  map: ReadonlyMap<string, From>,
+  change: (value: From, key: string) => To,
+): Map<string, To> {
+  return new Map(Array.from(map, ([key, value]) => [key, change(value, key)]))
 }
 
 function expectedMembers(peers: readonly PeerReport[], { plan, role, self }: Facts): Snapshot['expected'] {

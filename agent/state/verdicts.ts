@@ -35,7 +35,8 @@ function judgeEarlierRefusals(sightings: readonly Sighting[]): Condition {
   const refused = sightings.flatMap(({ name, listing, refusal }) =>
     refusal?.isLasting && listing !== 'delisted' ? { name, code: refusal.code } : [],
   )
-  if (refused.length === 0) return TRUE
+  // Whether there may be no node at all is part of `formed`.
+  if (refused.length === 0 || !sightings.some(({ reach }) => reach === 'responds')) return TRUE
   return mayBeSplit(`Last seen running outside the cluster: ${listWithCodes(refused)}.`)
 }
 

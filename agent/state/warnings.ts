@@ -16,6 +16,7 @@ import { unnamedIn } from './facts.ts'
 import type { DeferredWarning, Effect, Warning } from './inputs.ts'
 import { isMember } from './members.ts'
 import { isAbsent } from './reach.ts'
+import { showsRunning } from './retired.ts'
 import type { AgentState, Turn } from './state.ts'
 
 /** What has become of a warning's cause. `harmless`: it is still there, but is normal for now. */
@@ -120,7 +121,7 @@ function presentIf(isPresent: boolean): Cause {
 function causeOfFailedDial(state: AgentState, node: NodeName): Cause {
   if (state.connections.links.has(node) || !isMember(state.planState, node)) return 'gone'
   const failure = state.dials.failures.get(node)
-  if (!isMeantToRun(state, node) && failure?.reach !== 'refuses') return 'harmless'
+  if (!isMeantToRun(state, node) && !showsRunning(failure)) return 'harmless'
   const isOutdated = state.observations.pending.some(({ topology, id }) =>
     sourceOf(state, { topology, source: id })?.listed.includes(node),
   )

@@ -2,6 +2,7 @@
 import type { AuthEntry } from '../../core/config/config.ts'
 import { type Member, memberNamed } from '../../core/model/member.ts'
 import { isErlangName, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
+import { droppedNodes } from '../../core/plan/dropped.ts'
 import { planWithPeers } from '../../core/plan/plan.ts'
 import type { Plan, PlanTopology } from '../../core/plan/types.ts'
 import type { CachedSource } from '../cache/cached-source.ts'
@@ -110,6 +111,7 @@ export function createPlanRoute(parts: PlanParts): (c: RequestContext, authorize
       policy: config.policy,
       outlook: made.outlook(),
       delisted: delistedOf([self, ...peers], cache),
+      dropped: droppedOf(peers, made.plan, connected),
       revision: planRevisionOf(cache),
     }
     return ok(planText(made.plan, fallback, timing), { ...headers, ...PLAIN })
@@ -153,6 +155,14 @@ function delistedOf(nodes: readonly NodeName[], cache: TopologyCache): NodeName[
   if (cache.sources.some((source) => source.last()?.outcome !== 'complete')) return []
   const members = cache.snapshot()?.members ?? []
   return nodes.filter((node) => isShellSafe(node) && memberNamed(members, node) === undefined)
+}
+
+function droppedOf(peers: readonly NodeName[], { state }: Plan, connected: readonly NodeName[]): NodeName[] {
+  const side = new Set([state.self, ...connected])
+  return Object.values(state.topologies).flatMap((topology) => {
+    const dropped = droppedNodes(topology, side)
+    return peers.filter((node) => dropped.has(node) && isShellSafe(node))
+  })
 }
 
 /** Reports the sources that this instance has yet to hear from as failed, whatever the caller's state remembers. */

@@ -7,9 +7,10 @@ verdicts_follow_from_what_is_known_about_an_absent_node_test_() ->
         ?_assertEqual({true, false, warning}, verdicts([stopped])),
         ?_assertEqual({false, false, warning}, verdicts([unknown])),
         ?_assertEqual({false, false, warning}, verdicts([stopped, unknown])),
-        ?_assertEqual({true, false, info}, verdicts([unknown, {listed, [<<"a@h">>]}])),
+        ?_assertEqual({true, true, info}, verdicts([unknown, {listed, [<<"a@h">>]}])),
         ?_assertEqual({false, false, info}, verdicts([unknown, {listed, []}])),
-        ?_assertEqual({false, false, info}, verdicts([running, unknown, {listed, [<<"a@h">>]}])),
+        ?_assertEqual({false, false, info}, verdicts([running, {listed, [<<"a@h">>]}])),
+        ?_assertEqual({true, true, info}, verdicts([running, unknown, {listed, [<<"a@h">>]}])),
         ?_assertEqual({true, true, info}, verdicts([node_stopping, unknown, {listed, [<<"a@h">>]}]))
     ].
 

@@ -3,10 +3,11 @@
 %% Sources lag behind a deploy, so dials fail although nothing is wrong. A failed dial deserves a warning only if the
 %% node is running or misnamed, if it has gone without a notice, or if it stays listed and away.
 %%
-%% A *retired* node is delisted and known to have stopped, so it is not missing. Plans still dial it while the source is
-%% suspect, which it is after a scale-down to one node.
+%% A *retired* node has gone, so it counts in no verdict. Either it is delisted and known to have stopped, or the
+%% sources have dropped it (core/plan/dropped.ts) and it is silent. Plans still dial it while the source is suspect,
+%% which it is after a scale-down to one node.
 %%
-%% Invariant: silence changes nothing that is known about a node. Only the node or its host can say that it has stopped.
+%% Invariant: silence alone changes nothing that is known about a node.
 -module(rollcall_absence).
 
 -export([new/1, connected/2, announced/3, dial_failed/4, retain/3, unchecked/3, checked/4]).
@@ -29,13 +30,14 @@
     cause = none :: atom(),
     %% The first failed dial since the node was connected or delisted.
     failing_since = none :: none | integer(),
-    %% With `omitted', the sources lack this node too, so their list may be wrong.
-    listing = listed :: listed | delisted | omitted,
+    %% With `delisted', the list may be wrong.
+    listing = listed :: listed | delisted | dropped,
     %% The revision of the members that `listing' comes from.
     revision = none :: none | string()
 }).
 -opaque absences() :: #{Name :: binary() => #absence{}}.
--type members() :: {Revision :: none | string(), {complete, [binary()]} | unknown}.
+-type members() :: {Revision :: none | string(), {complete, [binary()]} | unlisted() | unknown}.
+-type unlisted() :: {unlisted, Delisted :: [binary()], Dropped :: [binary()]}.
 
 %% The nodes that are already connected have announced their intent before the client could receive it.
 -spec new([node()]) -> absences().
@@ -101,11 +103,18 @@ checked(Names, {Revision, Members}, #{self := Self, connected := Connected}, Abs
 
 listing(_, _, unknown) ->
     listed;
+listing(Name, _, {unlisted, Delisted, Dropped}) ->
+    case {lists:member(Name, Dropped), lists:member(Name, Delisted)} of
+        {true, _} -> dropped;
+        {false, true} -> delisted;
+        {false, false} -> listed
+    end;
+%% A function before 0.5.0 gives only its list, which is believed if it has this node.
 listing(Name, Self, {complete, Members}) ->
     case {lists:member(Name, Members), lists:member(atom_to_binary(Self), Members)} of
         {true, _} -> listed;
-        {false, true} -> delisted;
-        {false, false} -> omitted
+        {false, true} -> dropped;
+        {false, false} -> delisted
     end.
 
 -spec retired(absences()) -> [binary()].
@@ -114,28 +123,28 @@ retired(Absences) ->
 
 -spec is_retired(binary(), absences()) -> boolean().
 is_retired(Name, Absences) ->
-    #absence{reach = Reach, listing = Listing} = find(Name, Absences),
-    Reach =:= stopped andalso Listing =/= listed.
+    #absence{reach = Reach, listing = Listing, is_silent = IsSilent} = find(Name, Absences),
+    (Reach =:= stopped andalso Listing =/= listed) orelse (IsSilent andalso Listing =:= dropped).
 
 %% Whether the node has announced its shutdown, or its host has said that it does not run.
 -spec is_stopped(binary(), absences()) -> boolean().
 is_stopped(Name, Absences) ->
     (find(Name, Absences))#absence.reach =:= stopped.
 
-%% Whether a new node need not wait for this one. A delisted node counts even if it is silent: a node that started a
+%% Whether a new node need not wait for this one. A dropped node counts even if it is silent: a node that started a
 %% moment later would not know of it.
 -spec is_gone(binary(), absences()) -> boolean().
 is_gone(Name, Absences) ->
     case find(Name, Absences) of
-        #absence{reach = running} -> false;
+        #absence{reach = running, is_silent = false} -> false;
         #absence{reach = stopped, is_silent = false} -> true;
-        #absence{listing = Listing} -> Listing =:= delisted
+        #absence{listing = Listing} -> Listing =:= dropped
     end.
 
 %% Whether the node runs and cannot be connected, as with another cookie.
 -spec is_refusing(binary(), absences()) -> boolean().
 is_refusing(Name, Absences) ->
-    (find(Name, Absences))#absence.reach =:= running.
+    (find(Name, Absences))#absence.reach =:= running andalso not is_retired(Name, Absences).
 
 %% Whether the node refuses connections, is misnamed, or has been listed and away for longer than a deploy explains.
 -spec is_lasting(binary(), Now :: integer(), absences()) -> boolean().

@@ -73,9 +73,8 @@ planned(#{connected := Judged}, Plan, #{connected := Connected} = World, View) -
     Next = View#view{state = State, sources = Sources, is_formed = IsFormed, peers = Peers, absences = Absences},
     mark_delisted(Plan, World, Next#view{left = maps:get(left, Plan, unknown), redials = []}).
 
-mark_delisted(#{delisted := Delisted}, #{self := Self} = World, View) ->
-    Members = [atom_to_binary(Self) | listed(View)] -- Delisted,
-    checked(listed(View), {none, {complete, Members}}, World, View);
+mark_delisted(#{delisted := Delisted} = Plan, World, View) ->
+    checked(listed(View), {none, {unlisted, Delisted, maps:get(dropped, Plan, [])}}, World, View);
 mark_delisted(_, _, View) ->
     View.
 
