@@ -89,7 +89,8 @@ export function assembleLoop(initial: Config, seams: HostSeams): AgentLoop {
   }
 
   async function openAndRunLoop(): Promise<AgentResources> {
-    resources = await openResources(config, seams, { role, state, snapshot, clock, signal, events })
+    const reloading = { canReload: seams.configFile !== undefined, currentConfig: () => config }
+    resources = await openResources(config, seams, { ...reloading, role, state, snapshot, clock, signal, events })
     const topologies = () => fullMeshes(config.topologies)
     const groupOf = resources.groupOf && ((node: NodeName) => resources?.groupOf?.(node) ?? '')
     survey = createSurvey({ ...resources, groupOf, topologies, clock, signal, snapshot })

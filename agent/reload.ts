@@ -1,6 +1,6 @@
-// A reload starts the sources anew with another config, and the loop goes on with its state. The driver and the servers
-// stay open, so no connection closes, a join or a boot call in progress goes on, and the probes keep responding.
-// config/restart.ts lists the settings that cannot change this way.
+// A reload replaces the sources that have changed (plugins/fingerprint.ts), and the loop goes on with its state. The
+// other sources, the driver and the servers stay open, so no connection closes, a join or a boot call in progress goes
+// on, and the probes keep responding. config/restart.ts lists the settings that cannot change this way.
 //
 // Invariant: everything that can fail comes before the first change, so a config is applied whole or not at all.
 import { isDeepStrictEqual } from 'node:util'
@@ -42,26 +42,42 @@ export async function reloadConfig(file: ConfigFile, daemon: Daemon): Promise<vo
 }
 
 async function applyConfig(next: Config, { loop, watches }: Daemon): Promise<void> {
-  const { runner, signal } = loop.running
+  const { runner } = loop.running
   const before = loop.config()
   const resources = await loop.open()
   const { driver } = resources
-  const { sources, controller } = await resources.openSources(next)
-  const added = sources.filter((source) => entryOf(source, before) === undefined)
-  const observations = driver.kind === 'cluster' ? await lookUp(added, loop) : []
+  // A registry may refuse an id permanently, and only a new source has a new one.
+  const reusable = resources.sources.filter((source) => !loop.events.isRegistrationFailing(source))
+  const { sources, controller } = await resources.openSources(next, reusable)
+  const kept = sources.filter((source) => reusable.includes(source))
+  const opened = sources.filter((source) => !kept.includes(source))
+  const added = opened.filter((source) => entryOf(source, before) === undefined)
+  let observations: QueuedObservation[] = []
+  try {
+    if (driver.kind === 'cluster') observations = await lookUp(added, loop)
+    requireRunning(loop)
+  } catch (error) {
+    for (const source of opened) source.close()
+    throw error
+  }
+
+  if (driver.kind === 'cluster' && controller !== undefined) driver.configure(controller.seams.settings)
+  loop.replace(next, { ...resources, sources, groupOf: driver.kind === 'cluster' ? groupsOf(next, driver) : undefined })
+  loop.events.forgetSourceTroubles(kept)
+  const watching = watches.replace(sources)
+  const changed = opened.filter((source) => !isDeepStrictEqual(entryOf(source, before), entryOf(source, next)))
+  runner.post({ type: 'reloaded', changed: changed.map(({ topology, id }) => ({ topology, id })), observations })
+  // The operator may have edited what a source reads, such as a hosts file.
+  for (const source of kept) source.pollNow()
+  await watching
+}
+
+function requireRunning({ running: { runner, signal } }: AgentLoop): void {
   if (signal.aborted) throw new RollcallError('stopped', 'The agent is shutting down.')
   if (runner.state.leave.request !== undefined) {
     const fact = 'This node has left its cluster, and new sources would announce it again.'
     throw new RollcallError('leaving', `${fact} Start the node again, or restart the agent.`)
   }
-
-  if (driver.kind === 'cluster' && controller !== undefined) driver.configure(controller.seams.settings)
-  loop.replace(next, { ...resources, sources, groupOf: driver.kind === 'cluster' ? groupsOf(next, driver) : undefined })
-  loop.events.forgetSourceTroubles()
-  const watching = watches.replace(sources)
-  const changed = sources.filter((source) => !isDeepStrictEqual(entryOf(source, before), entryOf(source, next)))
-  runner.post({ type: 'reloaded', changed: changed.map(({ topology, id }) => ({ topology, id })), observations })
-  await watching
 }
 
 /**

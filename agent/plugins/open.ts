@@ -40,6 +40,8 @@ export const allSources: Readonly<Record<SourceKind, () => Promise<Source<unknow
 export interface OpenSource {
   readonly id: string
   readonly topology: string
+  /** What it was opened with (fingerprint.ts). Absent if the agent cannot reload. */
+  readonly fingerprint?: unknown
   /** Queries the source once. A watch-only source gives its last observation within `listenMs`. */
   look: LookupFunction
   /** At a controller: has members scan the addresses of the last `look` that did not reply. Undefined without news. */
@@ -58,6 +60,8 @@ export interface OpenSource {
   readonly sendReport?: (signal: AbortSignal) => Promise<void>
   /** Reloads the source after the node has left and restarted, so that the source announces it under a new id. */
   readonly restart: () => Promise<void>
+  /** Makes a polled source start its next lookup now. A source's own watch is not interrupted. */
+  readonly pollNow: () => void
   /** Ends a plugin's instance. A watch or a lookup ends with its own signal, which should abort first. */
   readonly close: () => void
 }
@@ -201,6 +205,9 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
       restartWatch()
       previous.end()
     },
+    pollNow() {
+      if (isPolled()) restartWatch()
+    },
     close() {
       isClosed = true
       instance.end()
@@ -208,12 +215,19 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
   }
 }
 
-/** Waits for sources that are opening. If one fails, it rejects at once, and closes the others as they open. */
-export async function allOrNone(opening: readonly Promise<OpenSource>[]): Promise<OpenSource[]> {
+/** Waits for sources to open. If one fails, it rejects at once, and closes the others except for those `inUse`. */
+export async function allOrNone(
+  opening: readonly Promise<OpenSource>[],
+  inUse: readonly OpenSource[] = [],
+): Promise<OpenSource[]> {
   try {
     return await Promise.all(opening)
   } catch (error) {
-    void Promise.allSettled(opening.map(async (source) => (await source).close()))
+    const closing = opening.map(async (each) => {
+      const source = await each
+      if (!inUse.includes(source)) source.close()
+    })
+    void Promise.allSettled(closing)
     throw error
   }
 }

@@ -2,6 +2,7 @@
 import { type ComponentEvent, EVENT_SINK, type EventLog } from '../../runtime/emit-event.ts'
 import type { Log } from '../../runtime/log.ts'
 import { type AgentEvent, type AgentEventType, EVENT_LEVELS } from '../state/event-types.ts'
+import type { SourceId } from '../state/inputs.ts'
 
 /** An event that has happened. `at` is in ms since the Unix epoch. */
 export type RecentEvent = AgentEvent & { readonly at: number }
@@ -25,8 +26,10 @@ export interface Events {
   readonly counts: () => ReadonlyMap<string, number>
   /** The number of ongoing problems, by the type of the event that reported their start. */
   readonly troubles: () => ReadonlyMap<string, number>
+  /** Whether a source has reported that it cannot register this node, and has not recovered. */
+  readonly isRegistrationFailing: (source: SourceId) => boolean
   /** Ends the problems of sources that a reload has replaced. A new source reports its own. */
-  readonly forgetSourceTroubles: () => void
+  readonly forgetSourceTroubles: (kept: readonly SourceId[]) => void
   readonly close: () => void
 }
 
@@ -70,7 +73,7 @@ export function createEvents(log: () => Log, now: () => number = Date.now): Even
     counts.set(event.type, (counts.get(event.type) ?? 0) + 1)
     if (EVENT_LEVELS[event.type] !== 'debug') recent.unshift(event)
     if (recent.length > MAX_RECENT) recent.pop()
-    const about = JSON.stringify([event.topology, event.source])
+    const about = keyOf(event.topology, event.source)
     ongoing.get(event.type)?.add(about)
     for (const [begun, ended] of Object.entries(RESOLVED_BY))
       if (ended === event.type) ongoing.get(begun)?.delete(about)
@@ -104,7 +107,13 @@ export function createEvents(log: () => Log, now: () => number = Date.now): Even
     recent: () => recent,
     counts: () => counts,
     troubles: () => new Map([...ongoing].map(([type, about]) => [type, about.size])),
-    forgetSourceTroubles: () => ongoing.get('registration_failed')?.clear(),
+    isRegistrationFailing: ({ topology, id }) => ongoing.get('registration_failed')?.has(keyOf(topology, id)) ?? false,
+
+    forgetSourceTroubles(kept) {
+      const keys = kept.map(({ topology, id }) => keyOf(topology, id))
+      const failing = ongoing.get('registration_failed')
+      ongoing.set('registration_failed', new Set(keys.filter((key) => failing?.has(key))))
+    },
 
     stream() {
       const buffer: RecentEvent[] = []
@@ -144,6 +153,10 @@ export function createEvents(log: () => Log, now: () => number = Date.now): Even
 
     close: () => closed.abort(),
   }
+}
+
+function keyOf(topology: string | undefined, source: string | undefined): string {
+  return JSON.stringify([topology, source])
 }
 
 /** Drops the fields that are only for the log. */

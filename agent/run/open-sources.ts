@@ -1,4 +1,5 @@
-// Opens all sources of a config, at the start of an agent and at each reload. None is queried here.
+// Opens the sources of a config: all at the start of an agent, and the changed ones at a reload. None is queried here.
+import { isDeepStrictEqual } from 'node:util'
 import { type Config, controllerOf } from '../../core/config/config.ts'
 import type { HealthReport } from '../../core/health/report.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
@@ -9,6 +10,7 @@ import { VERSION } from '../../runtime/version.ts'
 import { ownNode } from '../config/node-name.ts'
 import type { Cookies } from '../controller/cookies.ts'
 import type { ClusterDriver, Driver, NodeDriver } from '../distributions/driver.ts'
+import { fingerprintOf } from '../plugins/fingerprint.ts'
 import { allOrNone, type OpenSource, type OpenSourceOptions, openSource } from '../plugins/open.ts'
 import { healthReportOf } from '../state/health-report.ts'
 import { isMember } from '../state/members.ts'
@@ -27,6 +29,8 @@ interface SourcesOptions extends SocketSeam {
   readonly self: NodeName
   readonly state: Readonly<AgentState>
   readonly snapshot: () => Snapshot
+  /** The config in force. A source outlives the one that it was opened with. */
+  readonly currentConfig: () => Config
   readonly clock: Clock
   readonly events: Events
   readonly load: OpenSourceOptions['load']
@@ -36,14 +40,19 @@ interface SourcesOptions extends SocketSeam {
   readonly planState: State | undefined
   /** Those of a controller that is already running. */
   readonly cookies: Cookies | undefined
+  /** Whether the config is from a file. A program's config may have options that cannot be copied or compared. */
+  readonly canReload: boolean
+  /** The open sources to use again if they are unchanged. @default none */
+  readonly reusable?: readonly OpenSource[]
 }
 
-/** Throws `config` if a source cannot be loaded, or refuses its options. */
+/** Throws `config` if a source cannot be loaded, or refuses its options. It then closes those that it has opened. */
 export async function openSources(config: Config, options: SourcesOptions): Promise<ConfiguredSources> {
   const { self, state, snapshot, clock, events, load, driver, planState, cookies, openSocket } = options
+  const { canReload, reusable = [] } = options
 
   function reportOn(topology: string): HealthReport | undefined {
-    const counts = healthReportOf(topology, { snapshot: snapshot(), state, config })
+    const counts = healthReportOf(topology, { snapshot: snapshot(), state, config: options.currentConfig() })
     return counts && { version: VERSION, ...counts }
   }
 
@@ -62,23 +71,30 @@ export async function openSources(config: Config, options: SourcesOptions): Prom
       openSocket,
     })
   const open = controller?.openSource ?? openSource
-  const opening = Object.entries(config.topologies).flatMap(([topology, { sources, intervalMs, followsTtl }]) =>
-    sources.map((source) =>
-      open(source, {
-        topology,
-        intervalMs,
-        followsTtl,
-        self: ownNode(config, self),
-        address: () => ofNode(driver())?.address(),
-        incarnation: async () => await ofNode(driver())?.askIncarnation(),
-        report: () => reportOn(topology),
-        clock,
-        log: events.logFor({ topology }),
-        ...(load && { load }),
-      }),
-    ),
+  const entries = Object.entries(config.topologies).flatMap(([topology, settings]) =>
+    settings.sources.map((source) => {
+      const fingerprint = canReload ? fingerprintOf(source, settings, config) : undefined
+      return { topology, settings, source, fingerprint }
+    }),
   )
-  return { sources: await allOrNone(opening), controller }
+  const sources = entries.map(async ({ topology, settings, source, fingerprint }) => {
+    const previous = reusable.find((each) => each.topology === topology && each.id === source.id)
+    if (previous !== undefined && isDeepStrictEqual(previous.fingerprint, fingerprint)) return previous
+    const opened = await open(source, {
+      topology,
+      intervalMs: settings.intervalMs,
+      followsTtl: settings.followsTtl,
+      self: ownNode(config, self),
+      address: () => ofNode(driver())?.address(),
+      incarnation: async () => await ofNode(driver())?.askIncarnation(),
+      report: () => reportOn(topology),
+      clock,
+      log: events.logFor({ topology }),
+      ...(load && { load }),
+    })
+    return { ...opened, fingerprint }
+  })
+  return { sources: await allOrNone(sources, reusable), controller }
 }
 
 function ofCluster(driver: Driver | undefined): ClusterDriver | undefined {

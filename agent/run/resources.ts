@@ -33,8 +33,8 @@ export interface AgentResources {
   /** Undefined unless the agent is a controller. */
   readonly groupOf: GroupOf | undefined
   readonly sources: readonly OpenSource[]
-  /** Opens the sources of another config, for the same driver. */
-  readonly openSources: (config: Config) => Promise<ConfiguredSources>
+  /** Opens the sources of another config, for the same driver. It keeps those of `reusable` that are unchanged. */
+  readonly openSources: (config: Config, reusable: readonly OpenSource[]) => Promise<ConfiguredSources>
   /** The state of an earlier run, and the writer of this one's. Undefined without a state file. */
   readonly saved: State | undefined
   readonly deferred: readonly DeferredWarning[] | undefined
@@ -52,6 +52,8 @@ interface ResourceSeams extends SocketSeam {
 /** What the resources need from the agent. */
 interface ResourceOptions {
   readonly role: Role
+  readonly canReload: boolean
+  readonly currentConfig: () => Config
   readonly state: Readonly<AgentState>
   readonly snapshot: () => Snapshot
   readonly clock: Clock
@@ -65,7 +67,7 @@ const CLOSE_TIMEOUT_MS = 5_000
 export async function openResources(
   config: Config,
   seams: ResourceSeams,
-  { role, state, snapshot, clock, signal, events }: ResourceOptions,
+  { role, canReload, currentConfig, state, snapshot, clock, signal, events }: ResourceOptions,
 ): Promise<AgentResources> {
   const { distribution } = seams
   const log = events.logFor()
@@ -81,7 +83,18 @@ export async function openResources(
   const stateFile = file === undefined ? undefined : { file, ...(await import('./state-file.ts')) }
   const { saved, deferred, isPaused: wasPaused = false } = (await stateFile?.readStateFile(stateFile.file, log)) ?? {}
   const { loadSource: load, openSocket } = seams
-  const shared = { self, state, snapshot, clock, events, load, openSocket, driver: () => opened }
+  const shared = {
+    self,
+    canReload,
+    currentConfig,
+    state,
+    snapshot,
+    clock,
+    events,
+    load,
+    openSocket,
+    driver: () => opened,
+  }
   const { sources, controller } = await openSources(config, { ...shared, planState: saved, cookies: undefined })
   const addressOf = (node: NodeName) => addressesIn(state.plan?.state ?? saved).get(node)
   let driver: Driver
@@ -100,8 +113,8 @@ export async function openResources(
     driver,
     groupOf: driver.kind === 'cluster' ? groupsOf(config, driver) : undefined,
     sources,
-    openSources: (next) =>
-      openSources(next, { ...shared, planState: state.planState, cookies: controller?.seams.cookies }),
+    openSources: (next, reusable) =>
+      openSources(next, { ...shared, reusable, planState: state.planState, cookies: controller?.seams.cookies }),
     saved:
       saved && stateFile?.ageState(stateFile.withoutDials(saved), { now: clock.now(), topologies: config.topologies }),
     deferred,

@@ -23,7 +23,10 @@ export async function deliver(runner: Runner, { topology, id }: OpenSource, obse
 
 /** The watches of a daemon's sources. */
 export interface SourceWatches {
-  /** Ends the current watches at the loop's next step, and then watches these sources. */
+  /**
+   * Goes on with these sources. The watches of all others end at the loop's next step, and their sources are closed.
+   * Only then do the new watches start, because they may need the same ports.
+   */
   replace(sources: readonly OpenSource[]): Promise<void>
   /** Resolves when the signal has aborted, and the last watches have ended. */
   readonly ended: Promise<void>
@@ -32,32 +35,37 @@ export interface SourceWatches {
 /** Watches sources until they are replaced, or until the signal aborts. */
 export function watchSources(first: readonly OpenSource[], context: WatchContext): SourceWatches {
   const { promise: ended, resolve } = Promise.withResolvers<void>()
-  let ending = new AbortController()
-  let watching = Promise.resolve()
+  const watches = new Map<OpenSource, { readonly ending: AbortController; readonly done: Promise<void> }>()
 
-  async function watchAll(sources: readonly OpenSource[]): Promise<void> {
-    if (context.signal.aborted) return
-    ending = new AbortController()
-    const { signal } = ending
-    await Promise.all(sources.map((source) => watchSource(source, { ...context, signal })))
+  function start(source: OpenSource): void {
+    if (context.signal.aborted || watches.has(source)) return
+    const ending = new AbortController()
+    watches.set(source, { ending, done: watchSource(source, { ...context, signal: ending.signal }) })
+  }
+
+  async function stop(sources: readonly OpenSource[]): Promise<void> {
+    const stopping = sources.flatMap((source) => watches.get(source) ?? [])
+    for (const { ending } of stopping) ending.abort()
+    await Promise.all(stopping.map(({ done }) => done))
+    for (const source of sources) watches.delete(source)
   }
 
   function end(): void {
-    ending.abort()
+    resolve(stop([...watches.keys()]))
     // A watch that waits for the state notices its end only at a step.
     context.runner.post({ type: 'changed' })
-    resolve(watching)
   }
 
-  watching = watchAll(first)
+  for (const source of first) start(source)
   if (context.signal.aborted) end()
   else context.signal.addEventListener('abort', end, { once: true })
   return {
     ended,
     async replace(sources) {
-      ending.abort()
-      await watching
-      watching = watchAll(sources)
+      const replaced = [...watches.keys()].filter((source) => !sources.includes(source))
+      await stop(replaced)
+      for (const source of replaced) source.close()
+      for (const source of sources) start(source)
     },
   }
 }
