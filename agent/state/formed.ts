@@ -4,9 +4,11 @@
 //    the node has `minPeers` peers, 1 by default. Without `minPeers`, a node that has no peer to connect is enough.
 // 2. At a controller, one group is a cluster and none is broken (groups.ts).
 // 3. It does not lack nodes that a failing source has lost track of (sightings.ts).
+// 4. A node that was never formed is not outnumbered by running nodes that it cannot connect to. New nodes with the
+//    same wrong cookie connect to each other, so one peer does not show that it has joined.
 //
-// With `minPeers: 0`, a topology whose sources list no node is formed too.
-import { joinMessages } from '../../core/common/excerpt.ts'
+// With `minPeers: 0`, the last rule does not apply, and a topology whose sources list no node is formed too.
+import { joinMessages, listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import type { PlanTopologyReport } from '../../core/plan/types.ts'
@@ -15,7 +17,7 @@ import type { Facts, Sighting } from './facts.ts'
 import { listWithCodes, whyNotFormed } from './formation.ts'
 import { judgeGroups } from './groups.ts'
 import { membersOf } from './members.ts'
-import { countConnected, type Roster } from './peers.ts'
+import { countConnected, type PeerConnectionState, type Roster } from './peers.ts'
 import { isAbsent } from './reach.ts'
 import { type Condition, isNot, TRUE } from './ready.ts'
 import { missingUnlisted, sourcesOf } from './sightings.ts'
@@ -35,6 +37,7 @@ export interface FormedVerdict {
 }
 
 const UNPLANNED: PlanTopologyReport = { formed: false, sources: {} }
+const DIALLED_SOON: ReadonlySet<PeerConnectionState> = new Set(['dialling', 'backoff', 'refused'])
 
 /** Applies the definition above. */
 export function judgeFormed(topology: string, evidence: Evidence): FormedVerdict {
@@ -47,7 +50,8 @@ export function judgeFormed(topology: string, evidence: Evidence): FormedVerdict
     if (minPeers === 0 && report !== UNPLANNED && isScaledToZero(topology, evidence)) return undefined
     const hasEnough = report.formed || (minPeers === undefined && isLastNode(topology, evidence))
     const unlisted = missingUnlisted(sightings, facts.role.required(minPeers ?? 1))
-    if (hasEnough && areSound && unlisted.length === 0) return undefined
+    const mustJoin = facts.role.kind === 'node' && minPeers !== 0 && !facts.wasFormed?.has(topology)
+    if (hasEnough && areSound && unlisted.length === 0) return mustJoin ? whyOutnumbered(evidence) : undefined
     const shortage = whyNotFormed(report, { roster, groups: groups ?? [], role: facts.role, minPeers })
     const lastListed = unlisted.length > 0 ? `Listed earlier, and still missing: ${listWithCodes(unlisted)}.` : ''
     return joinMessages([shortage, lastListed].filter(Boolean))
@@ -59,6 +63,24 @@ export function judgeFormed(topology: string, evidence: Evidence): FormedVerdict
     // A single group is the topology.
     groups: groups?.length === 1 ? groups.map((group) => ({ ...group, formed: reason === undefined })) : groups,
   }
+}
+
+/** A peer whose first dial has not ended may refuse too, and readiness would have latched by then. */
+function whyOutnumbered({ roster, sightings, facts }: Evidence): string | undefined {
+  const { failures, isDryRun, isPaused } = facts
+  const { connected } = countConnected(roster)
+  const refusing = sightings.flatMap(({ name, refusal }) =>
+    refusal !== undefined && refusal.code !== 'wrong_node' ? { name, code: refusal.code } : [],
+  )
+  const count = `This node has only ${connected} connected ${connected === 1 ? 'peer' : 'peers'}`
+  if (refusing.length > connected) {
+    const cause = failures?.get(refusing[0]?.name ?? '')?.error.message ?? ''
+    return `${count}, and cannot connect to ${refusing.length} running nodes: ${listWithCodes(refusing)}. ${cause}`.trim()
+  }
+  if (isDryRun || isPaused) return undefined
+  const untried = roster.peers.filter(({ node, state }) => DIALLED_SOON.has(state) && !failures?.has(node))
+  if (refusing.length + untried.length <= connected) return undefined
+  return `${count}, and is still dialling ${listNames(untried.map(({ node }) => node))}.`
 }
 
 /** Whether one node is left, and the plan still dials its retired peers. */
