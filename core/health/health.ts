@@ -33,7 +33,7 @@ export interface HealthInput {
   readonly members: readonly Member[]
   /** The merged outcome of the sources. */
   readonly outcome: Observation['outcome']
-  /** Why it is `partial`, if that is not a failure. */
+  /** Why it is `partial`, if only a registry makes it so. */
   readonly partialReason?: string | undefined
   readonly unlisted?: readonly UnlistedCaller[] | undefined
   readonly hasRegistry?: boolean | undefined
@@ -95,7 +95,7 @@ export function deriveHealth(input: HealthInput): Health {
   const unlisted = findUnlisted(input.unlisted ?? [], { names, reporters: current, hasRegistry })
   const unexplained = new Map(unknown)
   for (const node of unlisted.expected) unexplained.delete(node)
-  const listReasons = describeList(names.size, input)
+  const listReasons = names.size === 0 && isScaledToZero(input) ? [] : describeList(names.size, input)
   // The verdict is about the members. A node may be unlisted on purpose, such as a worker that only dials out.
   const isConnected = faultReasons.length + recent.length + listReasons.length + unknown.size === 0
   const unknownReasons = [
@@ -182,6 +182,11 @@ function findUnknown(names: ReadonlySet<NodeName>, findings: Findings): Map<Node
   return unknown
 }
 
+/** Whether an empty list is intended. A registry in which no node renews is never complete, so that is enough too. */
+function isScaledToZero({ minPeers, outcome, partialReason, unlisted = [] }: HealthInput): boolean {
+  return minPeers === 0 && unlisted.length === 0 && (outcome === 'complete' || partialReason !== undefined)
+}
+
 function describeList(count: number, { outcome, partialReason, minPeers = 0 }: HealthInput): HealthReason[] {
   if (outcome !== 'complete') {
     const cause = outcome === 'failed' ? 'no source responds' : (partialReason ?? 'a source is partial or failing')
@@ -195,6 +200,7 @@ function describeList(count: number, { outcome, partialReason, minPeers = 0 }: H
 }
 
 function describeConnected(count: number, isPartial: boolean): string {
+  if (count === 0) return 'No member is listed, and minPeers is 0.'
   if (count === 1) return 'The only member is running.'
   return `All ${count} members are connected to ${isPartial ? 'their peers in a partial mesh' : 'each other'}.`
 }

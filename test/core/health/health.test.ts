@@ -45,6 +45,15 @@ const THREE = nodesOf(3)
 const [A, B, C] = THREE
 
 describe('a cluster is connected', () => {
+  it('without a member if minPeers is 0, unless a source is in doubt or an unlisted node runs', () => {
+    const statusOf = (changes) => createCluster([]).health({ minPeers: 0, ...changes }).status
+    assert.equal(statusOf({}), 'connected')
+    assert.equal(statusOf({ outcome: 'partial', partialReason: 'no node has renewed its lease' }), 'connected')
+    assert.equal(statusOf({ outcome: 'partial' }), 'unknown')
+    assert.equal(statusOf({ outcome: 'failed' }), 'unknown')
+    assert.equal(statusOf({ unlisted: [{ node: A, at: 0, missing: [] }] }), 'unknown')
+  })
+
   it('if every member reports all its peers', () => {
     const cluster = createCluster(THREE)
     cluster.run(0, WHOLE)
