@@ -1,14 +1,15 @@
 // Which events are logged as warnings. In a deploy, a source lists a node a little before it runs, and drops it a
 // little before or after it stops. For some seconds that looks like a fault: dials fail, and connected nodes are
 // missing. Only time tells the two apart. So an event that a deploy can explain is logged at `info`, and its warning is
-// *deferred*: the first round after a minute logs it, if its cause is still there. A crash is a warning at once,
-// from the agent's own connection to the node (distributions/erlang/shutdown.ts).
+// *deferred*: the first round after the lag (core/health/lag.ts) logs it, if its cause is still there. A crash is a
+// warning at once, from the agent's own connection to the node (distributions/erlang/shutdown.ts).
 //
 // Invariants:
 // - Only the log is affected. Listeners and metrics get each event once, when it happens.
 // - A cause that lasts is always a warning. The state file carries deferred warnings to the next run of a cron job, and
 //   a run without that file logs them when it ends.
 import { factOf } from '../../core/common/excerpt.ts'
+import { deployLagMs } from '../../core/health/lag.ts'
 import { isDown, isPersistent, traitsOf } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { ownEntry, periodOf, type SourceState } from '../../core/plan/state.ts'
@@ -21,13 +22,6 @@ import type { AgentState, Turn } from './state.ts'
 
 /** What has become of a warning's cause. `harmless`: it is still there, but is normal for now. */
 type Cause = 'present' | 'harmless' | 'unknown' | 'gone'
-
-// Longer than a stopped node stays listed by a default registry lease (30 s) or a Kubernetes termination (30 s).
-const DEFER_MS = 60_000
-// A slow source lists a stopped node for longer: a cron job's lease lasts three runs, and DNS caches add their TTLs.
-const LAG_PERIODS = 3
-// Even with hourly lookups, a node that stays away should be known within minutes.
-const MAX_DEFER_MS = 300_000
 
 /** Defers the warning of each event of this step that a deploy can explain. */
 export function deferWarnings(state: AgentState, turn: Turn): void {
@@ -169,12 +163,12 @@ function silentAddresses({ observations }: AgentState): Warning[] {
 function deferMsOf({ planState }: AgentState, { type, topology = '' }: Warning, { config }: Turn): number {
   // An operator must hear of a mass removal while there is still time to prevent it.
   const confirmMs = ownEntry(config.topologies, topology)?.policy.confirm ?? Infinity
-  if (type === 'guard_raised') return Math.min(DEFER_MS, confirmMs / 2)
-  if (type !== 'dial_failed') return DEFER_MS
+  if (type === 'guard_raised') return Math.min(deployLagMs(), confirmMs / 2)
+  if (type !== 'dial_failed') return deployLagMs()
   const periods = Object.entries(planState?.topologies ?? {}).map(([name, { sources }]) =>
     periodOf(Object.values(sources), ownEntry(config.topologies, name)?.intervalMs ?? 0),
   )
-  return Math.min(MAX_DEFER_MS, Math.max(DEFER_MS, LAG_PERIODS * Math.max(...periods)))
+  return deployLagMs(Math.max(...periods))
 }
 
 /** A container's address vanishes with it, which looks like a firewall. */

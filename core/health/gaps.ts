@@ -23,11 +23,13 @@ export interface Gap {
 
 // A fault must be in two successive reports. `global` closes connections for a moment when a node stops.
 const CONFIRM_MS = 4_000
-// How long a listed node may take to start, or stay listed after it has stopped. Clients and agents warn after as long.
-const GRACE_MS = 60_000
 
-/** Lists the missing connections between these members. */
-export function gapsOf(members: ReadonlySet<NodeName>, reporters: ReadonlyMap<NodeName, Reporter>): Gap[] {
+/** Lists the missing connections between these members. lag.ts explains `lagMs`. */
+export function gapsOf(
+  members: ReadonlySet<NodeName>,
+  reporters: ReadonlyMap<NodeName, Reporter>,
+  lagMs: number,
+): Gap[] {
   const gaps: Gap[] = []
   for (const [from, own] of reporters) {
     for (const { node: to, code, since, unexpected } of own.missing) {
@@ -35,8 +37,7 @@ export function gapsOf(members: ReadonlySet<NodeName>, reporters: ReadonlyMap<No
       const other = reporters.get(to)
       const hasFailed = code !== undefined && other !== undefined && !vouchesFor(other, from)
       const isFault =
-        own.at - since >= (unexpected ? CONFIRM_MS : GRACE_MS) ||
-        (hasFailed && stalledMs(own, other, since) >= CONFIRM_MS)
+        own.at - since >= (unexpected ? CONFIRM_MS : lagMs) || (hasFailed && stalledMs(own, other, since) >= CONFIRM_MS)
       gaps.push({ from, to, code, since, isFault })
     }
   }

@@ -8,6 +8,7 @@ import type { Member, Observation } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
 import { faultsOf } from './faults.ts'
 import { type Gap, gapsOf, type Reporter } from './gaps.ts'
+import { deployLagMs } from './lag.ts'
 import { describeDuplicates, describeUnknown, describeFaults, type UnknownCode, type HealthReason } from './reasons.ts'
 import type { DisconnectCount, MissingPeer, StoredReport } from './report.ts'
 import { findUnlisted, type UnlistedCaller } from './unlisted.ts'
@@ -43,6 +44,8 @@ export interface HealthInput {
   readonly isPartial: boolean
   /** The topology's `minPeers`, if it is set. */
   readonly minPeers?: number | undefined
+  /** The polling interval, or the longest TTL of the sources if that is longer. */
+  readonly periodMs?: number | undefined
   readonly now: number
 }
 
@@ -83,8 +86,9 @@ export function deriveHealth(input: HealthInput): Health {
   const { lasting = [], recent = [] } = Object.groupBy(duplicates, (node) =>
     duplicateOf?.(node)?.lasting ? 'lasting' : 'recent',
   )
+  const allGaps = gapsOf(names, current, deployLagMs(input.periodMs))
   // The name explains these gaps, and its report may be from either node.
-  const gaps = gapsOf(names, current).filter(({ from, to }) => !duplicates.has(from) && !duplicates.has(to))
+  const gaps = allGaps.filter(({ from, to }) => !duplicates.has(from) && !duplicates.has(to))
   const confirmed = gaps.filter(({ isFault }) => isFault)
   const faults = faultsOf(names, current, confirmed)
   const faultReasons = [...describeDuplicates(lasting, true), ...describeFaults(faults, confirmed)]

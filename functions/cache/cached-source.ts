@@ -64,6 +64,8 @@ export interface CachedSource {
   last(): Observation | undefined
   /** The last response; undefined if there is none, or if the source is failing and the response is older than `stale`. */
   answer(): SourceResponse | undefined
+  /** For how long a cache before this one, such as a DNS resolver, may repeat a response, in ms. */
+  originTtlMs?(): number
   /** Whether the source has ever responded. */
   hasAnswered(): boolean
   /** The time of the query for the last response, however old it is. */
@@ -94,6 +96,13 @@ export interface CacheContent {
   readonly failures: number
   readonly last: Observation
   readonly cached: SourceResponse | undefined
+  readonly originTtl?: OriginTtl
+}
+
+/** The longest recent TTL of a source's responses, and when one last had most of it left. */
+interface OriginTtl {
+  readonly ms: number
+  readonly at: number
 }
 
 /** Keeps the cache of a source across restarts of the app: see saved-state.ts. */
@@ -141,6 +150,7 @@ export function createCachedSource(
   let inFlight: Promise<void> | undefined
   let last = restored?.last
   let cached = restored?.cached
+  let originTtl = restored?.originTtl ?? { ms: 0, at: 0 }
   // The last write of each node, in order, with the number of the latest query by then. Only a later query is sure to include it.
   const writes = new Map<string, { sequence: number; at: number; written: MemberInput }>()
   const appeared = new Map<string, number>()
@@ -196,12 +206,14 @@ export function createCachedSource(
     } else {
       const before = cached
       cached = { at: last.at, members: mergeMembers([last.members]) }
+      // An empty response can have the TTL of another zone.
+      if (last.members.length > 0) originTtl = nextOriginTtl(originTtl, last)
       if (before !== undefined) recordAppearances(before, cached)
       waitMs = ttlMs()
       failures = 0
       if (wasFailing) log.info({ topology, source: id }, 'source recovered')
     }
-    saved?.save({ queriedAt, waitMs, failures, last, cached })
+    saved?.save({ queriedAt, waitMs, failures, last, cached, originTtl })
   }
 
   function recordAppearances(before: SourceResponse, { at, members }: SourceResponse): void {
@@ -231,6 +243,7 @@ export function createCachedSource(
       const isTooOld = last?.outcome === 'failed' && cached !== undefined && now() - cached.at > config.policy.stale
       return isTooOld ? undefined : cached
     },
+    originTtlMs: () => originTtl.ms,
     hasAnswered: () => cached !== undefined,
     answeredAt: () => cached?.at,
     listedSince: (node) => (memberNamed(cached?.members ?? [], node) ? (appeared.get(node) ?? -Infinity) : Infinity),
@@ -253,6 +266,12 @@ export function createCachedSource(
       await due(waitUntil)
     },
   }
+}
+
+/** A resolver counts a TTL down, so a low one shows a change only if it stays low for two of the old ones. */
+function nextOriginTtl(before: OriginTtl, { at, holdsMs = 0 }: Observation): OriginTtl {
+  if (holdsMs > before.ms / 2) return { ms: Math.max(holdsMs, before.ms), at }
+  return Math.abs(at - before.at) > 2 * before.ms ? { ms: holdsMs, at } : before
 }
 
 /** Throws `config` if this host can never query the source. That happens at the start, where an operator sees the error. */

@@ -28,6 +28,7 @@ export function healthInputOf(cache: TopologyCache, { registry, kept }: Reports,
     duplicateOf: registry?.duplicateOf,
     isPartial: (cache.config.mesh ?? 'full') !== 'full',
     minPeers: cache.config.policy.minPeers,
+    periodMs: Math.max(cache.config.intervalMs, ...cache.sources.map((source) => source.originTtlMs?.() ?? 0)),
     now,
   }
 }

@@ -16,12 +16,12 @@ verdicts_follow_from_what_is_known_about_an_absent_node_test_() ->
 
 verdicts(History) ->
     Known = lists:foldl(fun learn/2, rollcall_absence:new([]), History),
-    {Level, _} = rollcall_absence:dial_failed(b@h, {unknown, none}, world(60000), Known),
+    {Level, _} = rollcall_absence:dial_failed(b@h, {unknown, none}, world(60000), 60000, Known),
     {rollcall_absence:is_gone(<<"b@h">>, Known), rollcall_absence:is_retired(<<"b@h">>, Known), Level}.
 
 learn({listed, Names}, Known) -> rollcall_absence:checked([<<"b@h">>], {"1", {complete, Names}}, world(0), Known);
 learn(node_stopping, Known) -> rollcall_absence:announced(b@h, node_stopping, Known);
-learn(Reach, Known) -> element(2, rollcall_absence:dial_failed(b@h, {Reach, none}, world(0), Known)).
+learn(Reach, Known) -> element(2, rollcall_absence:dial_failed(b@h, {Reach, none}, world(0), 60000, Known)).
 
 world(Now) ->
     #{self => a@h, connected => [], visible => [], now => Now}.

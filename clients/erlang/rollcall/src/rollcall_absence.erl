@@ -10,13 +10,10 @@
 %% Invariant: silence alone changes nothing that is known about a node.
 -module(rollcall_absence).
 
--export([new/1, connected/2, announced/3, dial_failed/4, retain/3, unchecked/3, checked/4]).
--export([retired/1, is_retired/2, is_stopped/2, is_gone/2, is_refusing/2, is_lasting/3, explain/2]).
+-export([new/1, connected/2, announced/3, dial_failed/5, retain/3, unchecked/3, checked/4]).
+-export([retired/1, is_retired/2, is_stopped/2, is_gone/2, is_refusing/2, is_lasting/4, explain/2]).
 -export([has_duplicate/1]).
 -export_type([absences/0, members/0]).
-
-%% How long a listed node may be away without a warning. As in the agent, it outlasts a default lease or DNS TTL.
--define(GRACE, 60000).
 
 -record(absence, {
     reach = unknown :: rollcall_handshake:reach(),
@@ -54,14 +51,14 @@ announced(Node, node_stopping, Absences) ->
 announced(Node, Intent, Absences) ->
     Absences#{atom_to_binary(Node) => #absence{is_staying = Intent =:= stays}}.
 
-%% Records a failed dial, and returns its log level.
--spec dial_failed(node(), {rollcall_handshake:reach(), Cause :: atom()}, rollcall_view:world(), absences()) ->
+%% Records a failed dial, and returns its log level. A listed node may be away for `Lag' ms without a warning.
+-spec dial_failed(node(), {rollcall_handshake:reach(), Cause :: atom()}, rollcall_view:world(), Lag :: integer(), absences()) ->
     {info | warning, absences()}.
-dial_failed(Node, {Reach, Cause}, #{now := Now, connected := Connected}, Absences) ->
+dial_failed(Node, {Reach, Cause}, #{now := Now, connected := Connected}, Lag, Absences) ->
     Name = atom_to_binary(Node),
     #absence{reach = Known, is_staying = IsLost} = Before = find(Name, Absences),
     Since = failing_since(Before, Now),
-    IsOverdue = is_overdue(Since, Now),
+    IsOverdue = is_overdue(Since, Now, Lag),
     Absence = Before#absence{
         reach = if Reach =:= unknown -> Known; true -> Reach end,
         is_silent = Reach =:= unknown,
@@ -147,13 +144,13 @@ is_refusing(Name, Absences) ->
     (find(Name, Absences))#absence.reach =:= running andalso not is_retired(Name, Absences).
 
 %% Whether the node refuses connections, is misnamed, or has been listed and away for longer than a deploy explains.
--spec is_lasting(binary(), Now :: integer(), absences()) -> boolean().
-is_lasting(Name, Now, Absences) ->
+-spec is_lasting(binary(), Now :: integer(), Lag :: integer(), absences()) -> boolean().
+is_lasting(Name, Now, Lag, Absences) ->
     Absence = find(Name, Absences),
-    is_refusing(Name, Absences) orelse is_misnamed(Absence) orelse is_overdue(Absence#absence.failing_since, Now).
+    is_refusing(Name, Absences) orelse is_misnamed(Absence) orelse is_overdue(Absence#absence.failing_since, Now, Lag).
 
-is_overdue(Since, Now) ->
-    Since =/= none andalso Now - Since >= ?GRACE.
+is_overdue(Since, Now, Lag) ->
+    Since =/= none andalso Now - Since >= Lag.
 
 %% Why the last dial of a missing peer failed, and whether no deploy can explain that it is missing.
 -spec explain(binary(), absences()) -> {Cause :: atom(), IsUnexpected :: boolean()}.

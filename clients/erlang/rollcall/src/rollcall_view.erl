@@ -15,6 +15,8 @@
 
 %% Atoms are never freed, and a node has room for a million.
 -define(MAX_NAMES, 100000).
+%% How long the sources may lag behind a deploy, unless a plan says so (core/health/lag.ts). One before 0.5.0 does not.
+-define(LAG, 60000).
 
 %% `connected' includes the hidden nodes, and `now' is a monotonic time in ms.
 -type world() :: #{self := node(), connected := [node()], visible := [node()], now := integer()}.
@@ -31,6 +33,7 @@
     %% The peers that the last plan leaves to this node to redial.
     redials = [] :: [binary()],
     sources = #{} :: #{Id :: binary() => Outcome :: binary()},
+    lag = ?LAG :: pos_integer(),
     is_formed = false :: boolean(),
     %% The dials that have ended since the last plan.
     ended = #{} :: #{node() => atom()},
@@ -71,7 +74,8 @@ planned(#{connected := Judged}, Plan, #{connected := Connected} = World, View) -
     Peers = rollcall_peers:update(Plan, Judged, Connected, View#view.peers),
     Absences = rollcall_absence:retain(rollcall_peers:listed(Peers), Connected, View#view.absences),
     Next = View#view{state = State, sources = Sources, is_formed = IsFormed, peers = Peers, absences = Absences},
-    mark_delisted(Plan, World, Next#view{left = maps:get(left, Plan, unknown), redials = []}).
+    Left = maps:get(left, Plan, unknown),
+    mark_delisted(Plan, World, Next#view{left = Left, lag = maps:get(lag, Plan, ?LAG), redials = []}).
 
 mark_delisted(#{delisted := Delisted} = Plan, World, View) ->
     checked(listed(View), {none, {unlisted, Delisted, maps:get(dropped, Plan, [])}}, World, View);
@@ -86,7 +90,7 @@ rest(#{redials := Names}, View) ->
 %% Whether a plan has complete sources, and redials only peers whose absence no deploy explains.
 -spec has_lasting_fault(Plan :: map(), world(), view()) -> boolean().
 has_lasting_fault(#{redials := [_ | _] = Names}, #{now := Now}, #view{absences = Absences} = View) ->
-    IsLasting = fun(Name) -> rollcall_absence:is_lasting(Name, Now, Absences) end,
+    IsLasting = fun(Name) -> rollcall_absence:is_lasting(Name, Now, View#view.lag, Absences) end,
     outcomes(View) =:= [<<"complete">>] andalso lists:all(IsLasting, Names);
 has_lasting_fault(_, _, _) ->
     false.
@@ -195,7 +199,7 @@ dial_succeeded(Node, #view{ended = Ended} = View) ->
 %% Returns the log level of the failure too.
 -spec dial_failed(node(), rollcall_mesh:failure(), world(), view()) -> {info | warning, view()}.
 dial_failed(Node, {failed, Reach, Cause, {error, Code, _}}, World, #view{ended = Ended} = View) ->
-    {Level, Absences} = rollcall_absence:dial_failed(Node, {Reach, Cause}, World, View#view.absences),
+    {Level, Absences} = rollcall_absence:dial_failed(Node, {Reach, Cause}, World, View#view.lag, View#view.absences),
     {Level, View#view{ended = Ended#{Node => Code}, absences = Absences}}.
 
 %% Verdicts
