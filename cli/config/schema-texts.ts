@@ -64,6 +64,8 @@ export const TEXTS: Readonly<Record<string, string>> = {
     'The nodes to connect to: a name pattern like api-*@*, meta values like { role: api }, or a list of these.',
   'topologies.mesh.degree':
     'The approximate number of peers per node: even, and at least 4. Other nodes are reachable through them.',
+  'topologies.alert':
+    'Turns on the Prometheus alert and the Lambda alarm for a cluster that has not been connected for 5 minutes. Every node must send health reports. Discovery functions only. Default: false.',
   'topologies.policy': 'When nodes are connected and disconnected.',
   'topologies.policy.disconnect': 'absent: disconnect nodes that stay missing from the sources. never: only connect.',
   'topologies.policy.grace':

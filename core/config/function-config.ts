@@ -50,6 +50,8 @@ export interface TopologyConfig extends Dialable {
   policy: Policy
   /** Which members a node connects to. @default 'full' */
   mesh?: MeshShape | undefined
+  /** Whether Prometheus and the Lambda stack alert if the cluster is not `connected`. @default false */
+  alert?: boolean | undefined
 }
 
 /** One configured source. `options` are validated against the schema of its kind. */
@@ -164,6 +166,7 @@ export function sharedConfigShape(
     hosts: z.optional(z.array(hostEntry).check(z.minLength(1))),
     policy: z._default(policySchema, { ...defaultPolicy }),
     mesh: z.optional(meshSchema),
+    alert: z.optional(z.boolean()),
   })
   return {
     $schema: z.optional(z.string()),
@@ -219,7 +222,7 @@ export function topologyConfigs(
   schemas: Readonly<Record<string, z.ZodMiniType>>,
 ): Record<string, TopologyConfig> {
   return Object.fromEntries(
-    Object.entries(topologies).map(([topology, { interval, sources, hosts, policy, mesh }]) => [
+    Object.entries(topologies).map(([topology, { interval, sources, hosts, policy, mesh, alert }]) => [
       topology,
       {
         intervalMs: interval,
@@ -227,6 +230,7 @@ export function topologyConfigs(
         ...(hosts && { hosts }),
         policy,
         ...(mesh && { mesh }),
+        ...(alert && { alert }),
       },
     ]),
   )

@@ -4,6 +4,7 @@ import { type Metric, METRICS_TYPE, renderMetrics, type Sample } from '../../run
 import { VERSION } from '../../runtime/version.ts'
 import type { Route } from '../api/app.ts'
 import type { FunctionStats } from '../api/stats.ts'
+import { untilCurrent } from '../health/monitor.ts'
 
 // A source that hangs must not make the scrape fail. The next scrape has its outcome.
 const FRESH_WAIT_MS = 500
@@ -12,13 +13,16 @@ const FRESH_WAIT_MS = 500
 export const metrics: Route = async (_caches, { visible, figures }) => {
   const caches = await visible()
   const queries = Promise.all(caches.flatMap((cache) => cache.refresh() ?? []))
-  await Promise.race([queries, setTimeout(FRESH_WAIT_MS, undefined, { ref: false })])
+  const briefly = Promise.race([queries, setTimeout(FRESH_WAIT_MS, undefined, { ref: false })])
+  const watched = caches.filter(({ config }) => config.alert)
+  await Promise.all([briefly, ...watched.map((cache) => untilCurrent(cache, Date.now()))])
+  const alerting = watched.map(({ topology }) => topology)
   const headers = { 'Content-Type': METRICS_TYPE, 'Cache-Control': 'no-store' }
-  return { status: 200, headers, body: renderMetrics(functionMetrics(figures(caches))) }
+  return { status: 200, headers, body: renderMetrics(functionMetrics(figures(caches), alerting)) }
 }
 
-/** The metrics of one instance of the function. */
-export function functionMetrics({ requests, topologies }: FunctionStats): Metric[] {
+/** The metrics of one instance of the function. `alerting` names the topologies with `alert: true`. */
+export function functionMetrics({ requests, topologies }: FunctionStats, alerting: readonly string[] = []): Metric[] {
   const metric = (name: string, help: string, samples: Sample[]): Metric => {
     return { name: `rollcall_function_${name}`, type: name.endsWith('_total') ? 'counter' : 'gauge', help, samples }
   }
@@ -36,6 +40,9 @@ export function functionMetrics({ requests, topologies }: FunctionStats): Metric
   const healths = topologies.flatMap(({ topology, health }) =>
     HEALTH_STATUSES.map((status): Sample => [{ topology, status }, status === health ? 1 : 0]),
   )
+  const alerts = topologies
+    .filter(({ topology }) => alerting.includes(topology))
+    .map(({ topology, health }): Sample => [{ topology }, health === 'connected' ? 0 : 1])
   const ages = sources.map(({ topology, source, ageMs = 0 }): Sample => [{ topology, source }, ageMs / 1_000])
   const disconnects = topologies.flatMap(({ topology, disconnects: byReason = {} }) =>
     Object.entries(byReason).map(([reason, count]): Sample => [{ topology, reason }, count]),
@@ -47,6 +54,7 @@ export function functionMetrics({ requests, topologies }: FunctionStats): Metric
     metric('source_age_seconds', 'The age of the last response from a source, or 0 if there is none.', ages),
     metric('members', 'The number of listed members.', counts('members')),
     metric('health', '1 for the status of the cluster: connected, degraded or unknown.', healths),
+    metric('alert', '1 while the cluster is not connected, for each topology with alert: true.', alerts),
     metric('leases', 'The number of registered nodes.', counts('leases')),
     metric('waiting_callers', 'The number of open long polls.', counts('waiting')),
     metric('disconnects_total', 'The disconnects that the members have reported, by reason.', disconnects),

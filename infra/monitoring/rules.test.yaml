@@ -108,3 +108,23 @@ tests:
         eval_time: 90s
         exp_samples: [{ labels: '{alertname="RollcallClusterDegraded", topology="web"}', value: 1 }]
       - { expr: "count(ALERTS)", eval_time: 3m, exp_samples: [] }
+  - name: RollcallClusterNotConnected fires after five minutes in which no instance saw the cluster connected
+    interval: 1m
+    input_series:
+      - { series: 'rollcall_function_alert{instance="a", pod="a", topology="dead"}', values: "0 1x9 0" }
+      - { series: 'rollcall_function_alert{instance="b", pod="b", topology="dead"}', values: "0 1x9 0" }
+      - { series: 'rollcall_function_alert{instance="a", pod="a", topology="restarted"}', values: "0 1 1 stale" }
+      - { series: 'rollcall_function_alert{instance="b", pod="b", topology="restarted"}', values: "_x4 1x6 0" }
+      - { series: 'rollcall_function_alert{instance="a", pod="a", topology="alive"}', values: "1x11" }
+      - { series: 'rollcall_function_alert{instance="b", pod="b", topology="alive"}', values: "0x11" }
+      - { series: 'rollcall_function_alert{instance="a", pod="a", topology="deploying"}', values: "1x3 0 1x3 0x2" }
+      - { series: 'rollcall_function_health{instance="a", topology="not opted in", status="connected"}', values: "0x11" }
+      - { series: 'rollcall_function_health{instance="a", topology="not opted in", status="unknown"}', values: "1x11" }
+    promql_expr_test:
+      - { expr: 'count(ALERTS{alertstate="firing"})', eval_time: 5m45s, exp_samples: [] }
+      - expr: count by (alertname, topology) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="RollcallClusterNotConnected", topology="dead"}', value: 1 }
+          - { labels: '{alertname="RollcallClusterNotConnected", topology="restarted"}', value: 1 }
+      - { expr: "count(ALERTS)", eval_time: 11m, exp_samples: [] }

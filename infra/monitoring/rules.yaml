@@ -118,6 +118,14 @@ groups:
         annotations:
           summary: "The cluster of {{ $labels.topology }} is degraded"
           description: A node is out, or the cluster is split. rollcall status --url URL names the nodes and the cause.
+      - alert: RollcallClusterNotConnected
+        # Only topologies with `alert: true` have this metric. The range bridges a restart of the function.
+        expr: min without (instance, pod) (last_over_time(rollcall_function_alert[2m])) == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The cluster of {{ $labels.topology }} has not been connected for 5 minutes"
+          description: Its nodes may all be down, or unable to reach the discovery function. rollcall status --url URL gives the reason.
       - alert: RollcallFunctionRefuses
         expr: >
           sum without (route, status) (rate(rollcall_function_requests_total{route=~".* /v1/.*", status=~"401|403|429|5.."}[5m]))

@@ -32,6 +32,18 @@ describe('GET health?strict', { timeout: 60_000 }, () => {
     assert.deepEqual(await verdict(), [424, 'unknown'])
   })
 
+  it('stays 200 between the runs of a rare cron job', async () => {
+    const { app, clock, put } = setUp({
+      topologies: topologiesOf({ web: { sources: [{ registry: { ttl: '30m' } }] } }),
+    })
+    for (let minute = 0; minute < 60; minute++) {
+      if (minute % 10 === 0) for (const node of NODES) await put(node, { id: '1', report: reportOf(node, NODES) })
+      // A new registry is partial for one TTL.
+      assert.equal((await app.request(`${HEALTH}?strict`)).status, minute < 30 ? 424 : 200, `minute ${minute}`)
+      clock.pass(60_000)
+    }
+  })
+
   it('takes the usual forms of a flag, and refuses any other', async () => {
     const { app } = setUp()
     const statusOf = async (query: string) => (await app.request(`${HEALTH}?${query}`)).status
