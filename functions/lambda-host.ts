@@ -9,6 +9,7 @@ import { parseBasePath } from './api/base-path.ts'
 import type { TopologyCache } from './cache/topology-cache.ts'
 import { createEdgeApp, type Env } from './hosts/edge-app.ts'
 import { createFreezingHost } from './hosts/freezing.ts'
+import { type AlertLog, createAlertLog, isScheduled } from './hosts/lambda-alert.ts'
 import { warmUpRegistry } from './hosts/lambda-warm-up.ts'
 import { description, pageRoutes } from './routes/host-routes.ts'
 import { portableSources } from '../sources/portable.ts'
@@ -20,6 +21,7 @@ import type { LeaseStore, StoreOptions } from './stores/store.ts'
  * Creates the AWS Lambda handler, for a function URL or an API Gateway HTTP API. It reads its config from `ROLLCALL_CONFIG` in `env`, by
  * default the environment of the process. Await it when the module loads, not during a call. `basePath` is the path of an API mapping.
  * A response waits at most 4 s for the sources. A slower query continues during the next invocations.
+ * An event of an EventBridge schedule makes it log whether the topologies with `alert: true` are connected.
  *
  * @example
  * import { createHandler } from 'rollcall/functions/lambda'
@@ -34,6 +36,7 @@ export async function createHandler(
   // start adds to a bare handler. Building the schemas with `z.lazy` would save 1%, and add 800 bytes to the Worker.
   const sources = { ...functionSourceSchemas, ...awsSources }
   let caches: readonly TopologyCache[] = []
+  let alerts: AlertLog | undefined
   const app = createEdgeApp(env, {
     basePath,
     loaders: portableSources,
@@ -50,7 +53,10 @@ export async function createHandler(
     compress: gzipSync,
     freezing: createFreezingHost(),
     routes: { ...pageRoutes, '/openapi.json': description },
-    onCaches: (made) => void (caches = made),
+    onCaches(made, health) {
+      caches = made
+      alerts = createAlertLog(made, health)
+    },
   })
   // Node and Hono load some modules only for the first request. This request loads them during the start, when Lambda gives a whole CPU.
   // During a call Lambda gives less: a whole CPU only with 1,769 MB of memory.
@@ -58,7 +64,13 @@ export async function createHandler(
   await app.request(`${parseBasePath(basePath)}/healthz`)
   await warmUpRegistry(caches)
   const handler = handle(app)
-  return (event, context) => handler(withoutStage(event), context)
+  return async (event, context) => {
+    // Hono's type has only HTTP events, and EventBridge reads no result.
+    if (isScheduled(event)) return (await alerts?.onSchedule()) as never
+    const result = await handler(withoutStage(event), context)
+    alerts?.afterRequest()
+    return result
+  }
 }
 
 /** Avoids the global `fetch`, whose first call compiles an HTTP parser. With `caFile`, the context already does. */

@@ -35,6 +35,8 @@ export interface Deployment {
   readonly longestAskMs: number
   /** Whether callers need no token (`auth: none`). */
   readonly isOpen: boolean
+  /** The topologies of a discovery function that have `alert: true`. @default none */
+  readonly alerts?: readonly string[]
   /** Parts of the config that cannot work on Lambda, while the rest can, and secrets that would be readable in the template. */
   readonly warnings?: readonly string[]
 }
@@ -80,7 +82,17 @@ export function readDeployment(text: string, { file, env }: DeploymentOrigin): D
   )
   const deployment = deploymentOf(raw, parsed, file)
   validateFunction(parsed, { file, store: 'dynamodb', loaders: portableSources, transports })
-  return deployment
+  return withAlerts(deployment, parsed, file)
+}
+
+function withAlerts(deployment: Deployment, { topologies }: FunctionConfig, file: string): Deployment {
+  const watched = Object.entries(topologies).filter(([, { alert }]) => alert)
+  for (const [name, { sources }] of watched) {
+    if (sources.some(({ kind }) => kind === 'registry')) continue
+    const problem = 'needs a registry on Lambda, because each instance otherwise sees only some of the health reports'
+    throw deployError(file, `topologies.${name}.alert ${problem}. Add a registry source, and let the nodes register.`)
+  }
+  return watched.length === 0 ? deployment : { ...deployment, alerts: watched.map(([name]) => name) }
 }
 
 /**

@@ -30,7 +30,8 @@ interface MonitorOptions {
   readonly saved?: SavedState | undefined
 }
 
-const CHECK_INTERVAL_MS = 10_000
+/** How often requests may cause the health to be derived, which takes long in a large cluster. */
+export const CHECK_INTERVAL_MS = 10_000
 const WARNING_INTERVAL_MS = 60_000
 
 /** Creates the monitor of one app. */

@@ -34,6 +34,8 @@ export interface Workload {
   addTrigger(lambda: LambdaFunction): void
   /** The counts of failures that do not fail an invocation, by the name of their alarm. */
   failureMetrics?(lambda: LambdaFunction, logGroup: LogGroup): Record<string, Metric>
+  /** Adds the alarms that the config asks for. */
+  addAlarms?(lambda: LambdaFunction, logGroup: LogGroup, deployment: Deployment): Alarm[]
 }
 
 /** The options of {@link createStack}. */
@@ -111,6 +113,7 @@ export function createStack(
     alarm(stack, 'Throttles', lambda.metricThrottles(sum), 1),
     alarm(stack, 'Slow', lambda.metricDuration({ period: PERIOD, statistic: 'p99' }), workload.slowMs),
     ...failures.map(([id, metric]) => alarm(stack, id, metric.with(sum), 1)),
+    ...(workload.addAlarms?.(lambda, logGroup, deployment) ?? []),
   ]
   if (alarmTopic !== undefined) {
     const action = new SnsAction(Topic.fromTopicArn(stack, 'AlarmTopic', alarmTopic))

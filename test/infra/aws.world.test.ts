@@ -82,6 +82,7 @@ describe('the part of a rollcall.yaml that goes to Lambda', () => {
   test('is refused, with the reason, if the deployed function would refuse it', () => {
     const refused: [sources: string[], RegExp, rest?: string, env?: NodeJS.ProcessEnv][] = [
       [[DNS], /\bauth\b.*rollcall token/, 'log: { level: info }'],
+      [[DNS], /web\.alert needs a registry/, `    alert: true\n${AUTH}`],
       [[DNS], /agnet/, `${AUTH}\nagnet: {}`],
       [['kubernetes: { service: app }'], /kubernetes/],
       [['dns: { query: "${QUERY}", basename: app }'], /variable.*QUERY|QUERY.*not set/],
@@ -409,6 +410,37 @@ describe('the stack', { skip: missingCdk() }, async () => {
       quiet.map(({ AlarmActions }) => AlarmActions),
       alarms.map(() => undefined),
     )
+  })
+
+  test('checks each topology with alert: true once a minute, and alarms after five without connected', () => {
+    const topic = 'arn:aws:sns:eu-west-1:123456789012:alarms'
+    const others = `  café: { sources: [{ ${REGISTRY} }], alert: true }\n  off: { sources: [{ ${REGISTRY} }] }`
+    const made = template(read([REGISTRY], { rest: `    alert: true\n${others}\n${AUTH}` }), { alarmTopic: topic })
+    const { ScheduleExpression, Targets } = only(made, 'AWS::Events::Rule')
+    assert.deepEqual([ScheduleExpression, Targets[0].Input], ['rate(1 minute)', undefined])
+    const { FilterPattern, MetricTransformations } = resources(made, 'AWS::Logs::MetricFilter').at(-1)
+    const [{ MetricName, MetricNamespace, MetricValue, Dimensions }] = MetricTransformations
+    assert.deepEqual(
+      [FilterPattern, MetricValue, Dimensions],
+      ['{ $.message.alert >= 0 }', '$.message.alert', [{ Key: 'topology', Value: '$.message.topology' }]],
+    )
+    const alarms = resources(made, 'AWS::CloudWatch::Alarm').filter((alarm) => alarm.MetricName === MetricName)
+    assert.deepEqual(
+      alarms.map(({ AlarmDescription: _text, ...alarm }) => alarm),
+      ['web', 'caf%C3%A9'].map((Value) => ({
+        Namespace: MetricNamespace,
+        MetricName,
+        Dimensions: [{ Name: 'topology', Value }],
+        Statistic: 'Minimum',
+        Period: 60,
+        EvaluationPeriods: 5,
+        ComparisonOperator: 'GreaterThanOrEqualToThreshold',
+        Threshold: 1,
+        TreatMissingData: 'notBreaching',
+        AlarmActions: [topic],
+      })),
+    )
+    assert.doesNotMatch(JSON.stringify(template(read([REGISTRY]))), /NotConnected|AWS::Events|EventInvokeConfig/)
   })
 
   test('calls a controller in its network once a minute, without retries and without a URL', () => {
