@@ -45,6 +45,9 @@ export interface HostOutput extends InitOutput {
   readonly warnings?: readonly string[]
 }
 
+/** The part of the manual about `alert` and `?strict`. */
+export const ALERT_GUIDE = 'docs/reference/monitoring.md#a-dead-cluster'
+
 // npx puts the commands of a directory's packages first in the PATH, so the tools there run on this Node.js.
 const LOCAL_NODE_VERSION = '24.21.0'
 
@@ -84,6 +87,13 @@ export function configForHost({ raw: given, file }: ProjectConfig, store: object
       `  export ROLLCALL_TOKEN=${token}`,
     ],
   }
+}
+
+/** The name and the options of each topology that has a registry. The config need not be valid. */
+export function topologiesWithRegistry(raw: RawConfig): [string, RawConfig][] {
+  return Object.entries(fieldsOf(raw['topologies']))
+    .map(([name, topology]): [string, RawConfig] => [name, fieldsOf(topology)])
+    .filter(([, { sources }]) => [sources].flat().some((source) => 'registry' in fieldsOf(source)))
 }
 
 /**

@@ -2,8 +2,10 @@
 import { stringify } from 'yaml'
 import { OWN_TABLE, readDeployment, readScheduled } from '../deploy/lambda.ts'
 import { functionPart, type RawConfig } from '../deploy/function-config.ts'
+import { findExistingName } from './deployment-name.ts'
 import { CONFIG } from './output.ts'
 import {
+  ALERT_GUIDE,
   configForHost,
   type HostOutput,
   type ProjectConfig,
@@ -11,6 +13,7 @@ import {
   jsonText,
   nameFunction,
   packageDirectory,
+  topologiesWithRegistry,
   withoutLiteralSecrets,
 } from './function-directory.ts'
 import { TEMPLATES } from './templates.ts'
@@ -31,14 +34,14 @@ export function lambdaFiles(given: ProjectConfig, installation: Installation): H
   const { raw: written = {}, file } = given
   const { mode } = (written['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
   const isScheduled = mode === 'controller' && written['auth'] === undefined
+  const { name, notes: nameNotes } = nameFunction(given, isScheduled ? 'scheduled' : 'lambda')
   const { raw, notes } = isScheduled
     ? { raw: written, notes: [`The config comes from ${file}.`] }
-    : configForHost(given, { store: 'dynamodb', table: OWN_TABLE })
+    : functionConfig(given, name)
   const deployed = withoutLiteralSecrets(isScheduled ? { ...raw, agent: undefined } : functionPart(raw), given)
   const read = isScheduled ? readScheduled : readDeployment
   const { config, variables, warnings = [] } = read(stringify(deployed.raw), { file, env: deployed.env })
   const { cdk, functionStack, scheduledStack, stackPackages } = TEMPLATES
-  const { name, notes: nameNotes } = nameFunction(given, isScheduled ? 'scheduled' : 'lambda')
   const context = { ...cdk.context, config: CONFIG, name, ...(isScheduled && { subnets: [], securityGroups: [] }) }
   const directory = {
     packages: stackPackages,
@@ -69,4 +72,15 @@ export function lambdaFiles(given: ProjectConfig, installation: Installation): H
     warnings,
     ...(!isScheduled && { served: deployed.raw }),
   }
+}
+
+/** Only a new stack gets `alert`. An existing one may have healthy nodes that send no reports. */
+function functionConfig(given: ProjectConfig, stack: string): { raw: RawConfig; notes: string[] } {
+  const { raw, notes } = configForHost(given, { store: 'dynamodb', table: OWN_TABLE })
+  const undecided = topologiesWithRegistry(raw).filter(([, topology]) => !('alert' in topology))
+  if (undecided.length === 0) return { raw, notes }
+  const exists = findExistingName(given.files, 'lambda')?.claims?.some(({ value }) => value === stack)
+  if (exists) return { raw, notes: [...notes, `For an alarm on a dead cluster, set alert: true: ${ALERT_GUIDE}.`] }
+  for (const [, topology] of undecided) topology['alert'] = true
+  return { raw, notes: [...notes, `With alert: true, a dead cluster raises an alarm after 5 minutes: ${ALERT_GUIDE}.`] }
 }

@@ -2,6 +2,7 @@
 import { functionPart, variablesOf } from '../deploy/function-config.ts'
 import { checkWorker, MAX_VARIABLE_BYTES } from '../deploy/worker.ts'
 import {
+  ALERT_GUIDE,
   configForHost,
   type HostOutput,
   type ProjectConfig,
@@ -9,6 +10,7 @@ import {
   jsonText,
   nameFunction,
   packageDirectory,
+  topologiesWithRegistry,
   withoutLiteralSecrets,
 } from './function-directory.ts'
 import { TEMPLATES } from './templates.ts'
@@ -76,6 +78,7 @@ watch_dir = "worker.js"
     },
     notes: [
       ...notes,
+      ...topologiesWithRegistry(raw).map(([topology]) => monitorNote(topology)),
       ...nameNotes,
       ...deployed.notes,
       `Change the config in ${DIRECTORY}/wrangler.toml. It is validated before each deployment.`,
@@ -89,6 +92,11 @@ watch_dir = "worker.js"
     ],
   }
   return { ...packageDirectory(DIRECTORY, directory, installation), served: deployed.raw }
+}
+
+function monitorNote(topology: string): string {
+  const path = `/v1/topologies/${encodeURIComponent(topology)}/health?strict`
+  return `To notice a dead cluster, point an uptime monitor at ${path}: ${ALERT_GUIDE}.`
 }
 
 /** The config as JSON, indented if a variable has room for that. An apostrophe is escaped, because three of them end a string in TOML. */
