@@ -3,7 +3,7 @@ import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Plan } from '../../core/plan/types.ts'
 import type { Thrown } from './inputs.ts'
-import { epmdNamesOf, hasUnresolvedHost, reachOf } from './reach.ts'
+import { epmdNamesOf, hasUnresolvedHost, heldPairOf, reachOf } from './reach.ts'
 import { type AgentState, emit, type Turn } from './state.ts'
 
 /** Starts the dials of a plan, each with its own deadline. */
@@ -91,7 +91,7 @@ function reviewDials(state: AgentState, plan: Plan, turn: Turn): void {
 }
 
 function recordFailure(
-  { dials, pair }: AgentState,
+  { self, dials, pair }: AgentState,
   { node, error, thrown }: { node: NodeName; error: ErrorInfo; thrown?: unknown },
   turn: Turn,
 ): void {
@@ -102,6 +102,7 @@ function recordFailure(
   // An unreachable pair is the better reason, and has been reported already.
   const cause = pair.causes.get(node)
   const { code, message } = cause ?? error
+  const held = cause === undefined ? heldPairOf(thrown) : [self, node]
   dials.failureCounts.set(code, (dials.failureCounts.get(code) ?? 0) + 1)
   // A node that appears on an empty host may be this one, under another basename. The message names it.
   const names = epmdNamesOf(thrown)
@@ -115,5 +116,6 @@ function recordFailure(
     wasStopped: reach !== 'refuses' && (last?.reach === 'stopped' || last?.wasStopped === true),
     ...(isUnresolved && cause === undefined && { isUnresolved }),
     ...(isHostEmpty && { isHostEmpty }),
+    ...(held && { pair: held }),
   })
 }

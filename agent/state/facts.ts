@@ -73,6 +73,8 @@ export interface FailedDial {
   readonly isUnresolved?: true
   /** Its host's epmd lists no node. */
   readonly isHostEmpty?: true
+  /** With `pair_apart`: the two nodes that cannot connect to each other. */
+  readonly pair?: readonly NodeName[]
 }
 
 /** What was last seen of an expected member or an unnamed address: see sightings.ts. */

@@ -39,7 +39,7 @@ export function healthReportOf(topology: string, { snapshot, state, config }: Re
   const missing = peers
     .filter((peer) => peer.state !== 'connected')
     .map((peer) =>
-      isOut ? apartFrom(peer) : missingPeer(peer, seen.get(peer.node), state.dials.failures.get(peer.node)),
+      isOut ? apartFrom(peer, state) : missingPeer(peer, seen.get(peer.node), state.dials.failures.get(peer.node)),
     )
     .sort((a, b) => Number(!a.unexpected) - Number(!b.unexpected) || (a.node < b.node ? -1 : 1))
   return {
@@ -66,9 +66,15 @@ function missingPeer(
   const isRefusing = reach === 'refuses' || (sighting !== undefined && keepsRefusing(sighting))
   // The code of the event would make the function blame epmd.
   const code = dial?.isUnresolved ? 'dns_nxdomain' : lastError?.code
-  return { node, ...(lastError && { code }), ...((isLost || isRefusing) && { unexpected: true }) }
+  return {
+    node,
+    ...(lastError && { code }),
+    ...(dial?.pair && { pair: dial.pair }),
+    ...((isLost || isRefusing) && { unexpected: true }),
+  }
 }
 
-function apartFrom({ node }: MemberView): MissingPeer {
-  return { node, code: 'pair_apart', unexpected: true }
+function apartFrom({ node }: MemberView, { self, pair }: Readonly<AgentState>): MissingPeer {
+  const [other] = pair.causes.has(node) ? [node] : pair.causes.keys()
+  return { node, code: 'pair_apart', ...(other && { pair: [self, other] }), unexpected: true }
 }

@@ -1,5 +1,6 @@
 // What a failed dial shows about the node. Silent is not stopped: only a reply proves that nothing runs at an address.
 import { traitsOf } from '../../core/model/dial-errors.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
 
 /**
  * - `responds`: it is connected.
@@ -21,6 +22,8 @@ interface Evidence {
   readonly isRegistered?: boolean
   /** Set by `lookUpPort` in beam/epmd/client.ts. */
   readonly epmdNames?: EpmdNames
+  /** Set by `requireReachableMembers` in distributions/sidecar/join-probe.ts. */
+  readonly pair?: readonly NodeName[]
 }
 
 /** Classifies the error of a dial. Pass the thrown error itself: its causes tell a closed port from one that does not reply. */
@@ -37,6 +40,11 @@ export function reachOf(error: unknown): Reach {
 /** The other nodes that a failed dial has found on the peer's host. Pass the thrown error itself. */
 export function epmdNamesOf(error: unknown): EpmdNames {
   return causesOf(error).find(({ epmdNames }) => epmdNames !== undefined)?.epmdNames ?? []
+}
+
+/** The two nodes that cannot connect to each other, if that has held a join. Pass the thrown error itself. */
+export function heldPairOf(error: unknown): readonly NodeName[] | undefined {
+  return causesOf(error).find(({ code }) => code === 'pair_apart')?.pair
 }
 
 /** Whether a dial has failed at the name lookup, which its code does not show. Pass the thrown error itself. */

@@ -1,7 +1,7 @@
 // Tells a fault from a deploy. Sources lag behind a deploy, so a listed node can be missing although nothing is wrong.
 // Only reports count as evidence: without a new one, a missing connection does not get older.
 import type { NodeName } from '../model/node-name.ts'
-import type { StoredReport } from './report.ts'
+import type { MissingPeer, StoredReport } from './report.ts'
 
 /** The current report of a member, and what it covers. */
 export interface Reporter extends StoredReport {
@@ -16,6 +16,7 @@ export interface Gap {
   readonly from: NodeName
   readonly to: NodeName
   readonly code: string | undefined
+  readonly pair: MissingPeer['pair']
   readonly since: number
   /** False while the start or the shutdown of a node can explain it. */
   readonly isFault: boolean
@@ -32,13 +33,13 @@ export function gapsOf(
 ): Gap[] {
   const gaps: Gap[] = []
   for (const [from, own] of reporters) {
-    for (const { node: to, code, since, unexpected } of own.missing) {
+    for (const { node: to, code, pair, since, unexpected } of own.missing) {
       if (to === from || !members.has(to)) continue
       const other = reporters.get(to)
       const hasFailed = code !== undefined && other !== undefined && !vouchesFor(other, from)
       const isFault =
         own.at - since >= (unexpected ? CONFIRM_MS : lagMs) || (hasFailed && stalledMs(own, other, since) >= CONFIRM_MS)
-      gaps.push({ from, to, code, since, isFault })
+      gaps.push({ from, to, code, pair, since, isFault })
     }
   }
   return gaps

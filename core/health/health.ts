@@ -124,7 +124,7 @@ export function deriveHealth(input: HealthInput): Health {
     const summary = { version, connected, expected, ageMs: Math.max(0, now - at) }
     if (!reporters.has(node)) return { node, status: own, report: { ...summary, outdated: true } }
     if (members.length > MAX_DETAILED_MEMBERS) return { node, status: own, report: summary }
-    const missing = report.missing.map(({ since: _since, ...peer }) => peer)
+    const missing = report.missing.map(({ since: _since, pair: _pair, ...peer }) => peer)
     const disconnects = report.disconnects?.slice(0, MAX_SHOWN_REASONS)
     return { node, status: own, report: { ...summary, missing, ...(disconnects?.[0] && { disconnects }) } }
   }

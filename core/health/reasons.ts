@@ -60,7 +60,17 @@ export function describeFaults({ out, sides, across, pairs }: Faults, gaps: read
   })
   if (sides.length > 0) reasons.unshift(withError(describeSplit(sides), errorOf(across)))
   if (pairs.length > 0) reasons.push(withError(describePairs(pairs), errorOf(pairs)))
-  return reasons
+  // The node that is kept out may be healthy, so the cause comes first.
+  return [...describeHeldJoins(gaps), ...reasons]
+}
+
+function describeHeldJoins(gaps: readonly Gap[]): HealthReason[] {
+  const all = gaps.flatMap(({ pair }) => (pair === undefined ? [] : [pair.toSorted()]))
+  const pairs = [...new Set(all.map((pair) => pair.join(' and ')))].sort()
+  if (pairs.length === 0) return []
+  const others = pairs.length > 1 ? ` (one of ${pairs.length} such pairs)` : ''
+  const message = `${pairs[0]} cannot connect to each other${others}, so a join is held. Check the route and the firewall between them.`
+  return [{ code: 'pair_apart', message, nodes: [...new Set(all.flat())], error: 'pair_apart' }]
 }
 
 function describeSplit(sides: Faults['sides']): HealthReason {

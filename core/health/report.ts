@@ -25,6 +25,8 @@ export interface MissingPeer {
   readonly code?: string | undefined
   /** No deploy explains it: the peer runs and cannot be connected, or it was lost without a leave notice. */
   readonly unexpected?: boolean | undefined
+  /** For a held join: the two nodes that cannot connect to each other. This peer need not be one of them. */
+  readonly pair?: readonly NodeName[] | undefined
 }
 
 /** How many of a node's connections to peers have ended for one reason, since its client or agent started. */
@@ -71,6 +73,7 @@ export const missingPeerSchema = z.object({
   node: nodeNameSchema,
   code: z.optional(z.string()),
   unexpected: z.optional(z.boolean()),
+  pair: z.optional(z.array(nodeNameSchema).check(z.length(2))),
 })
 
 /** The schema of a {@link HealthReport}. */

@@ -181,6 +181,12 @@ export function createChecks(cluster: Cluster) {
       return untilHealthFits(`name node ${host}`, ({ reasons }) => reasons.some(isAboutIt))
     },
 
+    /** Guarantee 5: the discovery function's health begins with the two nodes that cannot connect. */
+    namedPair(...hosts: number[]): Promise<void> {
+      const pair = hosts.map(nodeOf).join(' and ')
+      return untilHealthFits(`name ${pair}`, ({ message }) => message.startsWith(`${pair} cannot connect`))
+    },
+
     /** Guarantee 5: the cluster is reported as fine, at this node if each has its own report. */
     async fine(host?: number): Promise<void> {
       await untilReport('a good verdict', () => verdictAt(host), true)

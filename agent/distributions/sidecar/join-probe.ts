@@ -76,7 +76,8 @@ export async function requireReachableMembers(
     const result = await evaluate(contact, PROBE_PEERS, { Peers: [atom(node)] }, { on: member, signal })
     if (readFailures(result).size === 0) return
     const fact = `${node} and ${member} cannot connect to each other, so ${node} stays out of the cluster until they can.`
-    throw new RollcallError('pair_apart', `${fact} ${explainStep(step, node, member)}`)
+    const error = new RollcallError('pair_apart', `${fact} ${explainStep(step, node, member)}`)
+    throw Object.assign(error, { pair: [node, member] })
   }
 
   await Promise.all(Array.from(failed, requireWayBack))

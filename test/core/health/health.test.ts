@@ -312,3 +312,11 @@ it('a report has at most 10 reasons for disconnects, each a short atom with a pr
     assert.deepEqual(parse([entry(reason, '\n'.repeat(256))]), [entry('other', '?'.repeat(255))])
   }
 })
+
+it('a held join names the pair that cannot connect, and then the node that stays out', () => {
+  const cluster = createCluster(THREE)
+  cluster.run(5, apart([[C]], { code: 'pair_apart', pair: [C, A], unexpected: true }))
+  assert.deepEqual(cluster.verdict(), ['degraded', `pair_apart ${A} ${C} pair_apart`, `node_out ${C} pair_apart`])
+  const statuses = cluster.health().members.map(({ status }) => status)
+  assert.deepEqual(statuses, ['degraded', 'connected', 'degraded'])
+})

@@ -127,6 +127,7 @@ export const FAULTS: readonly Scenario[] = [
       await cluster.start(1)
       await expect.notFine(1)
       await expect.warning(/app@10\.77\.0\.[14] and app@10\.77\.0\.[14]/)
+      await expect.namedPair(1, 4)
       await expect.notReady(1)
       await expect.ready(4)
       await expect.recovery(heal)

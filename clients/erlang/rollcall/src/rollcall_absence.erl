@@ -24,7 +24,7 @@
     %% Whether a dial has failed while it was staying.
     is_lost = false :: boolean(),
     %% Why the last dial failed.
-    cause = none :: atom(),
+    cause = none :: rollcall_mesh:cause(),
     %% The first failed dial since the node was connected or delisted.
     failing_since = none :: none | integer(),
     %% With `delisted', the list may be wrong.
@@ -52,8 +52,8 @@ announced(Node, Intent, Absences) ->
     Absences#{atom_to_binary(Node) => #absence{is_staying = Intent =:= stays}}.
 
 %% Records a failed dial, and returns its log level. A listed node may be away for `Lag' ms without a warning.
--spec dial_failed(node(), {rollcall_handshake:reach(), Cause :: atom()}, rollcall_view:world(), Lag :: integer(), absences()) ->
-    {info | warning, absences()}.
+-spec dial_failed(node(), Failure, rollcall_view:world(), integer(), absences()) -> {info | warning, absences()} when
+    Failure :: {rollcall_handshake:reach(), rollcall_mesh:cause()}.
 dial_failed(Node, {Reach, Cause}, #{now := Now, connected := Connected}, Lag, Absences) ->
     Name = atom_to_binary(Node),
     #absence{reach = Known, is_staying = IsLost} = Before = find(Name, Absences),
@@ -153,7 +153,7 @@ is_overdue(Since, Now, Lag) ->
     Since =/= none andalso Now - Since >= Lag.
 
 %% Why the last dial of a missing peer failed, and whether no deploy can explain that it is missing.
--spec explain(binary(), absences()) -> {Cause :: atom(), IsUnexpected :: boolean()}.
+-spec explain(binary(), absences()) -> {rollcall_mesh:cause(), IsUnexpected :: boolean()}.
 explain(Name, Absences) ->
     #absence{cause = Cause, reach = Reach, is_staying = IsStaying, is_lost = IsLost} = Absence = find(Name, Absences),
     {Cause, Reach =:= running orelse IsStaying orelse IsLost orelse is_misnamed(Absence)}.

@@ -26,7 +26,7 @@
 -record(member, {node :: node(), group :: rollcall_group:group(), has_client = false :: boolean()}).
 
 %% `Listed' has the names in the last plan. With `again', the groups have changed or another node makes this check.
--spec run(rollcall_group:group(), [binary()]) -> dialled | again | {held, binary()}.
+-spec run(rollcall_group:group(), [binary()]) -> dialled | again | {held, Pair :: [node()], binary()}.
 run(#{contact := Contact, members := OtherNodes} = Other, Listed) ->
     #{members := OwnNodes} = Own = rollcall_group:own(),
     %% The groups overlap while `global' is still connecting them.
@@ -44,11 +44,11 @@ run(#{contact := Contact, members := OtherNodes} = Other, Listed) ->
             true -> again;
             false -> probe_sides(Sides, Other, Check)
         end,
-    announce(Members, Check#{phase := final_phase(Result)}),
+    announce(Members, finish(Result, Check)),
     Result.
 
-final_phase({held, _} = Held) -> Held;
-final_phase(_) -> done.
+finish({held, Pair, Message}, Check) -> Check#{phase := {held, Message}, pair => Pair};
+finish(_, Check) -> Check#{phase := done}.
 
 %% Returns the node with its reply if it is a running member. A guest, such as a shell on a laptop, keeps nobody out.
 enlist({Node, Group}, #{contact := Contact} = Check, Listed) ->
@@ -110,7 +110,7 @@ hold([{#member{node = A} = First, Forth}, {#member{node = B} = Second, Back}]) -
             Format =
                 "~ts and ~ts cannot reach each other, so their groups stay apart: the first ~s, and the second ~s. "
                 "Check the route and the firewall between them, or stop one of them.",
-            {held, unicode:characters_to_binary(io_lib:format(Format, [A, B, explain(Forth), explain(Back)]))};
+            {held, [A, B], unicode:characters_to_binary(io_lib:format(Format, [A, B, explain(Forth), explain(Back)]))};
         _ ->
             again
     end.

@@ -17,7 +17,7 @@
     version := string(),
     connected := non_neg_integer(),
     expected := non_neg_integer(),
-    missing := [{binary(), {Cause :: atom(), IsUnexpected :: boolean()}}],
+    missing := [{binary(), {rollcall_mesh:cause(), IsUnexpected :: boolean()}}],
     disconnects => rollcall_disconnects:disconnects(),
     first_peer := binary() | none
 }.

@@ -83,7 +83,7 @@ dialled(Node, _, {failed, _, _, {error, Code, _}}) ->
 
 %% Several causes share one public code, so each new message gets its own line in the log.
 -spec dial_failed(node(), rollcall_mesh:failure(), level(), report()) -> report().
-dial_failed(Node, {failed, _, pair_apart, Error}, Level, Report) ->
+dial_failed(Node, {failed, _, {pair_apart, _}, Error}, Level, Report) ->
     failed({dial, Node}, Error, Level, Report);
 dial_failed(Node, {failed, _, _, {error, _, Message}}, Level, Report) ->
     failed({dial, Node}, {error, unicode:characters_to_binary(Message), Message}, Level, Report).
