@@ -1,6 +1,5 @@
 // One state for each peer, from the last plan and the connections. It is what /v1/status shows, so the commands use these functions too.
 import type { ErrorInfo } from '../../core/common/error.ts'
-import { listNames } from '../../core/common/excerpt.ts'
 import type { HostPort } from '../../core/common/host-port.ts'
 import { needsOperator } from '../../core/model/dial-errors.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
@@ -134,12 +133,6 @@ export function peersAt(host: string, peers: readonly PeerReport[]): PeerReport[
 export function describeSilence(node: NodeName): ErrorInfo {
   const message = `${node} does not respond to the controller. Its peers still report a connection to it, but they notice a dead host only after net_ticktime.`
   return { code: 'peer_silent', message }
-}
-
-/** The warning for nodes whose `global:sync` hangs. */
-export function describeUnsynced(nodes: readonly string[]): string {
-  const advice = 'Check whether a member is dead or hangs. If none does, restart the node.'
-  return `Connected, but not joined, because global:sync has not ended: ${listNames(nodes)}. ${advice}`
 }
 
 /** Whether the plan wants a connection to a peer and none is known to work. It wants none after a leave notice, or where a partial mesh has another path. */

@@ -6,7 +6,8 @@ import { describeDuration } from '../../core/schema/duration.ts'
 import { describeDrop, type LastDisconnect, RECENT_DROPS_MS } from '../state/drops.ts'
 import type { UnexpectedNodes } from '../state/inputs.ts'
 import type { GroupReport } from '../state/agent-plan.ts'
-import { describeUnsynced, type PeerReport } from '../state/peers.ts'
+import { describeUnsynced } from '../../core/health/unsynced.ts'
+import type { PeerReport } from '../state/peers.ts'
 
 /** Why a plan connects, disconnects or holds a node. */
 export type StepReason = Plan['connect' | 'disconnect' | 'hold'][number]['reason']

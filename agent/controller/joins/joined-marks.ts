@@ -8,10 +8,10 @@
 //   The controller may be the only one that is cut off.
 import { listNames } from '../../../core/common/excerpt.ts'
 import { RollcallError } from '../../../core/common/error.ts'
+import { describeUnsynced, SYNC_OVERDUE_MS } from '../../../core/health/unsynced.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { withTimeout } from '../../../runtime/with-timeout.ts'
-import { describeUnsynced } from '../../state/peers.ts'
 import { connectedPeers, expectedPeers, hasRunningPeer, isJoined } from '../cluster-facts.ts'
 import { handleOf, hasGlobal, type NodeRecord, reachOfRecord } from '../node-record.ts'
 import { type NodeHandle, notResponding } from '../node-handle.ts'
@@ -23,8 +23,6 @@ export type JoinedMarks = ReturnType<typeof createJoinedMarks>
 
 // A running node responds to a probe within this time, also across an ocean. The first node of a cluster waits for it if a listed host is off.
 const PROBE_MS = 2_000
-// A sync usually takes milliseconds, and some seconds when dozens of nodes join at once.
-const OVERDUE_MS = 10_000
 // A driver has 5 s to close.
 const FINISH_MS = 4_000
 
@@ -87,7 +85,7 @@ export function createJoinedMarks(context: ClusterContext, { log, onChange }: { 
     if (members.length === 0) return true
     const ended = new AbortController()
     table.update(record, { sync: { members, isOverdue: false, cancel: () => ended.abort() } })
-    void clock.sleep(OVERDUE_MS, ended.signal).then(() => ended.signal.aborted || reportOverdue(record))
+    void clock.sleep(SYNC_OVERDUE_MS, ended.signal).then(() => ended.signal.aborted || reportOverdue(record))
     const caller = { name: record.node, creation: handle.creation }
     try {
       const names = members.map(({ node }) => node)
