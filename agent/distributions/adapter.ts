@@ -9,6 +9,14 @@ import type { Driver } from './driver.ts'
 import { DROP_LOG, type WithDropLog } from './erlang/drop-log.ts'
 import type { ConnectionReport } from '../state/inputs.ts'
 
+/** The key under which a sidecar names its node while `global:sync` hangs. A user's distribution cannot have it. */
+export const UNSYNCED: unique symbol = Symbol('unsynced')
+
+/** A distribution that checks its node's `global`. */
+export interface WithSyncCheck {
+  readonly [UNSYNCED]?: () => NodeName[]
+}
+
 const NO_NODES: ReadonlySet<NodeName> = new Set()
 
 /** The role of an agent: that of the driver or distribution that it was given, or else that of the config. */
@@ -20,7 +28,7 @@ export function roleFor(
 }
 
 /** Wraps a distribution. Its members are looked up at each call, because a program may replace them. */
-export function driverOf(distribution: Distribution & WithDropLog, { kind }: Role): Driver {
+export function driverOf(distribution: Distribution & WithDropLog & WithSyncCheck, { kind }: Role): Driver {
   const { self } = distribution
 
   async function list(): Promise<NodeName[]> {
@@ -40,6 +48,7 @@ export function driverOf(distribution: Distribution & WithDropLog, { kind }: Rol
       awake: distribution.awake?.() ?? NO_NODES,
       silent: new Map(),
       ended: NO_NODES,
+      unsynced: distribution[UNSYNCED]?.() ?? [],
       ...(distribution.oddNodes?.() ?? { unlisted: [], hidden: [] }),
     }
   }

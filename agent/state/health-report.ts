@@ -48,6 +48,7 @@ export function healthReportOf(topology: string, { snapshot, state, config }: Re
     expected: peers.length,
     missing: missing.slice(0, MAX_MISSING),
     ...(isPartial && { partial: true }),
+    ...(snapshot.unsynced.length > 0 && { unsynced: true }),
   }
 }
 

@@ -146,7 +146,7 @@ export interface ConnectionReport extends UnexpectedNodes {
   readonly ended: ReadonlySet<NodeName>
   /** At a controller: the nodes that an operator has removed. The plan forgets them unless they are listed. */
   readonly departed?: readonly NodeName[]
-  /** At a controller: the connected nodes that have not joined, because their `global:sync` hangs. */
+  /** The connected nodes that have not joined, because their `global:sync` hangs. */
   readonly unsynced?: readonly NodeName[]
   /** The nodes that have lost their connection since the last report. They may have a new one already. */
   readonly drops?: ReadonlyMap<NodeName, Drop> | undefined

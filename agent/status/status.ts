@@ -43,7 +43,7 @@ export interface AgentStatus {
   unlisted?: readonly NodeName[]
   /** At a controller: listed nodes that run with `-hidden`. Absent if there are none. */
   hidden?: readonly NodeName[]
-  /** At a controller: connected nodes whose `global:sync` hangs. Absent if there are none. */
+  /** Connected nodes whose `global:sync` hangs. Absent if there are none. */
   unsynced?: readonly NodeName[]
   /** A source listed this node earlier, and none does any more. */
   selfUnlisted?: true

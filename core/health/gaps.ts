@@ -22,8 +22,8 @@ export interface Gap {
   readonly isFault: boolean
 }
 
-// A fault must be in two successive reports. `global` closes connections for a moment when a node stops.
-const CONFIRM_MS = 4_000
+/** A fault must be in two successive reports. `global` closes connections for a moment when a node stops. */
+export const CONFIRM_MS = 4_000
 
 /** Lists the missing connections between these members. lag.ts explains `lagMs`. */
 export function gapsOf(

@@ -2,14 +2,21 @@
 // connections are faults (gaps.ts), finds their causes (faults.ts), and puts those into words (reasons.ts).
 //
 // Invariant: `connected` needs a complete list of members, and from each of them a current report that has all its
-// peers. Whatever else is not a fault is `unknown`.
+// peers and no hanging sync. Whatever else is not a fault is `unknown`.
 import type { Duplicate } from './claimants.ts'
 import type { Member, Observation } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
 import { faultsOf } from './faults.ts'
 import { type Gap, gapsOf, type Reporter } from './gaps.ts'
 import { deployLagMs } from './lag.ts'
-import { describeDuplicates, describeUnknown, describeFaults, type UnknownCode, type HealthReason } from './reasons.ts'
+import {
+  describeDuplicates,
+  describeUnknown,
+  describeFaults,
+  describeHangingSyncs,
+  type UnknownCode,
+  type HealthReason,
+} from './reasons.ts'
 import type { DisconnectCount, MissingPeer, StoredReport } from './report.ts'
 import { findUnlisted, type UnlistedCaller } from './unlisted.ts'
 
@@ -91,7 +98,11 @@ export function deriveHealth(input: HealthInput): Health {
   const gaps = allGaps.filter(({ from, to }) => !duplicates.has(from) && !duplicates.has(to))
   const confirmed = gaps.filter(({ isFault }) => isFault)
   const faults = faultsOf(names, current, confirmed)
-  const faultReasons = [...describeDuplicates(lasting, true), ...describeFaults(faults, confirmed)]
+  const faultReasons = [
+    ...describeDuplicates(lasting, true),
+    ...describeFaults(faults, confirmed),
+    ...describeHangingSyncs(faults.reporters),
+  ]
   const faulty = new Set(faultReasons.flatMap(({ nodes }) => nodes))
   const { reporters } = faults
   const unknown = findUnknown(names, { reporters, gaps, faulty, placed: new Set(faults.sides.flat()), reportOf })
@@ -146,11 +157,23 @@ function reportersOf(names: ReadonlySet<NodeName>, { reportOf, isPartial, now }:
     const kept = reportOf(node)
     // After the clock was set back, a report from the future would count for too long.
     if (kept === undefined || Math.abs(now - kept.report.at) > kept.until - kept.report.at) continue
-    const { version, connected, expected, missing, firstPeer, at, since } = kept.report
+    const { version, connected, expected, missing, firstPeer, unsynced, at, since } = kept.report
     const partial = isPartial || kept.report.partial
     const namesAll = connected + missing.length >= expected
     const expectsAll = !partial && expected >= names.size - 1
-    reporters.set(node, { version, connected, expected, missing, firstPeer, at, since, partial, namesAll, expectsAll })
+    reporters.set(node, {
+      version,
+      connected,
+      expected,
+      missing,
+      firstPeer,
+      unsynced,
+      at,
+      since,
+      partial,
+      namesAll,
+      expectsAll,
+    })
   }
   return reporters
 }
@@ -176,6 +199,7 @@ function findUnknown(names: ReadonlySet<NodeName>, findings: Findings): Map<Node
     if (faulty.has(node) || unknown.has(node)) continue
     const reporter = reporters.get(node)
     if (reporter === undefined) unknown.set(node, reportOf(node) ? 'old_report' : 'no_report')
+    else if (reporter.unsynced) unknown.set(node, 'pending')
     else if (!reporter.namesAll && !placed.has(node)) unknown.set(node, 'incomplete_report')
   }
   // All nodes lack a member that they have yet to hear of, so they are named only if that member is not.

@@ -3,7 +3,8 @@ import { DUPLICATE_ADVICE } from './claimants.ts'
 import { listNames } from '../common/excerpt.ts'
 import type { NodeName } from '../model/node-name.ts'
 import type { Faults } from './faults.ts'
-import type { Gap } from './gaps.ts'
+import { CONFIRM_MS, type Gap, type Reporter } from './gaps.ts'
+import { describeUnsynced } from './unsynced.ts'
 
 /** Why a cluster is degraded, or why its health is unknown. */
 export interface HealthReason {
@@ -12,6 +13,7 @@ export interface HealthReason {
     | 'split'
     | 'duplicate_name'
     | 'pair_apart'
+    | 'not_joined'
     | 'not_listed'
     | 'no_members'
     | 'too_few_members'
@@ -110,6 +112,14 @@ export function describeDuplicates(nodes: readonly NodeName[], isLasting: boolea
   const fact = `More than one running node is named ${listNames(nodes)}`
   const deploy = isLasting ? '' : ', which a deploy can explain for a minute'
   return [{ code: 'duplicate_name', message: `${fact}${deploy}. ${DUPLICATE_ADVICE}`, nodes }]
+}
+
+/** Describes the nodes whose sync still hangs, although they have gained no peer since they first said so. */
+export function describeHangingSyncs(reporters: ReadonlyMap<NodeName, Reporter>): HealthReason[] {
+  const nodes = [...reporters].flatMap(([node, { unsynced, at, since }]) =>
+    unsynced && at - since >= CONFIRM_MS ? node : [],
+  )
+  return nodes.length === 0 ? [] : [{ code: 'not_joined', message: describeUnsynced(nodes), nodes }]
 }
 
 /** Why the health of a member is unknown. */

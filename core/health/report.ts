@@ -52,6 +52,8 @@ export interface HealthReport {
   readonly firstPeer?: NodeName | undefined
   /** The node expects only some of the members, because its mesh is partial. */
   readonly partial?: boolean | undefined
+  /** The node's `global:sync` hangs. */
+  readonly unsynced?: boolean | undefined
   /** Up to 10 reasons, the latest first. Empty if there was no disconnect, and absent if the node does not say. */
   readonly disconnects?: readonly DisconnectCount[] | undefined
 }
@@ -62,7 +64,7 @@ export interface StoredReport extends HealthReport {
   /** `since` is the time of the first report that named the peer in this way. */
   readonly missing: readonly (MissingPeer & { readonly since: number })[]
   readonly at: number
-  /** Since when the node has reported these counts. */
+  /** Since when the node has reported these counts, and the same about its sync. */
   readonly since: number
 }
 
@@ -84,6 +86,7 @@ export const reportSchema = z.object({
   missing: z.optional(z.array(missingPeerSchema)),
   firstPeer: z.optional(nodeNameSchema),
   partial: z.optional(z.boolean()),
+  unsynced: z.optional(z.boolean()),
   disconnects: z.optional(z.array(z.object({ reason: z.string(), count, node: z.string() }))),
 })
 
@@ -128,15 +131,15 @@ export function receiveReport(given: HealthReport, before: StoredReport | undefi
     const isNew = earlier === undefined || (peer.unexpected && !earlier.unexpected)
     return { ...peer, since: isNew ? now : earlier.since }
   })
-  const isSteady = before?.connected === connected && before.expected === expected
+  const isSteady = before?.connected === connected && before.expected === expected && before.unsynced === given.unsynced
   return { ...given, expected, missing: peers, at: now, since: isSteady ? before.since : now }
 }
 
-/** Whether two reports say the same, and no peer is missing. The second one then adds nothing but its time. */
+/** Whether two reports say the same, and show no fault. The second one then adds nothing but its time. */
 export function isAtRest(first: HealthReport | undefined, second: HealthReport): boolean {
   return (
     first !== undefined &&
-    [first, second].every(({ connected, expected = connected }) => expected === connected) &&
+    [first, second].every(({ connected, expected = connected, unsynced }) => expected === connected && !unsynced) &&
     JSON.stringify(first.disconnects ?? []) === JSON.stringify(second.disconnects ?? []) &&
     (['version', 'connected', 'firstPeer', 'partial'] as const).every((field) => first[field] === second[field])
   )

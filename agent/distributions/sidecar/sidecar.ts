@@ -16,6 +16,7 @@ import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
 import { withDeadline } from '../../../runtime/with-timeout.ts'
 import { createDiagnosis, epmdOf } from '../erlang/diagnosis.ts'
+import { UNSYNCED, type WithSyncCheck } from '../adapter.ts'
 import type { NodeDistribution } from '../distribution.ts'
 import { askForLinks, namesOf, notConnectedError } from '../erlang/peer-links.ts'
 import { explainStep } from '../erlang/preflight.ts'
@@ -26,6 +27,7 @@ import { readHiddenFlag } from '../erlang/link-types.ts'
 import { createPairProbe } from './pair-probe.ts'
 import { requireOpenPort } from './port-probe.ts'
 import { createDialCheck } from './dial-check.ts'
+import { createSyncCheck } from './sync-check.ts'
 import { askCreation } from '../erlang/creation.ts'
 import { createCheckedNotices } from '../erlang/restarts.ts'
 import { leaveGlobal, refuseIfHasAgent, refuseUnsafe } from '../erlang/leave-mesh.ts'
@@ -57,7 +59,7 @@ export function sidecarNames({ name }: Pick<BeamConfig, 'name'>, self: NodeName)
  * Creates the distribution of a sidecar for the BEAM node `self`. `close` leaves the node's connections as they are. While the node is down, every
  * call throws the cause.
  */
-export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDistribution & WithDropLog {
+export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDistribution & WithDropLog & WithSyncCheck {
   const { self, log, clock = systemClock, env = process.env, isPartial = false } = seams
   const { cookie, port, tls } = config
   const names = sidecarNames(config, self)
@@ -74,6 +76,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   let checked: Connection | undefined
   let disconnectErrorCode: string | undefined
   let known: ReadonlySet<NodeName> = new Set()
+  const syncCheck = createSyncCheck({ members: () => known, clock, log, signal: closing.signal })
   const sidecar = createSidecarConnection({
     self,
     log,
@@ -168,6 +171,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
     const connected = await (config.list === undefined ? sidecar.listReported(ask) : ask())
     // No report takes the drops of connections that the cluster does not use.
     if (config.list !== undefined) sidecar.drops.take([])
+    else if (connected.some((node) => known.has(node))) syncCheck.start(await sidecar.connection())
     return connected.filter((node) => !names.includes(node))
   }
 
@@ -197,7 +201,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
     self,
     list,
     // With a custom `list` function, such as Partisan's, the cluster does not use the BEAM's connections.
-    ...(config.list === undefined && { linksOf, [DROP_LOG]: sidecar.drops }),
+    ...(config.list === undefined && { linksOf, [DROP_LOG]: sidecar.drops, [UNSYNCED]: syncCheck.unsynced }),
 
     async connect(node, { signal }) {
       leaveNotices.noteDial(node)

@@ -320,3 +320,16 @@ it('a held join names the pair that cannot connect, and then the node that stays
   const statuses = cluster.health().members.map(({ status }) => status)
   assert.deepEqual(statuses, ['degraded', 'connected', 'degraded'])
 })
+
+it('a node whose sync hangs is unknown, and degraded if its next report says so too', () => {
+  const cluster = createCluster(THREE)
+  const unsynced = { ...reportOf(C, THREE, WHOLE), unsynced: true }
+  cluster.run(10, WHOLE)
+  cluster.send(C, unsynced)
+  assert.deepEqual(cluster.verdict(), ['unknown', `pending ${C}`])
+  cluster.pass(5_000)
+  cluster.send(C, unsynced)
+  assert.deepEqual(cluster.verdict(), ['degraded', `not_joined ${C}`])
+  cluster.run(0, WHOLE)
+  assert.deepEqual(cluster.verdict(), ['connected'])
+})

@@ -1,7 +1,7 @@
 %% @private This node's report on its connections, from which the discovery function derives the cluster's health.
 %%
 %% The report travels with each lease renewal, or without a registration with each plan request, so at rest it costs no
-%% request. A changed report is sent ahead of time, at most every 5 s. One with missing peers is repeated twice, because
+%% request. A changed report is sent ahead of time, at most every 5 s. One that shows a fault is repeated twice, because
 %% the function counts a fault only when reports from both ends show it for some seconds.
 -module(rollcall_health).
 
@@ -19,6 +19,7 @@
     expected := non_neg_integer(),
     missing := [{binary(), {rollcall_mesh:cause(), IsUnexpected :: boolean()}}],
     disconnects => rollcall_disconnects:disconnects(),
+    unsynced => boolean(),
     first_peer := binary() | none
 }.
 -record(health, {
@@ -69,6 +70,6 @@ next_at(#health{sent_at = SentAt}) ->
 is_news(none, _) ->
     false;
 is_news(#{missing := Missing} = Report, #health{sent = Report, since = Since, sent_at = SentAt}) ->
-    Missing =/= [] andalso SentAt - Since < ?CONFIRM;
+    (Missing =/= [] orelse maps:get(unsynced, Report, false)) andalso SentAt - Since < ?CONFIRM;
 is_news(_, _) ->
     true.

@@ -2,11 +2,11 @@
 -module(rollcall_report).
 
 -export([new/0, troubles/2, is_failing/2, is_shared/1, call_failed/4, planned/2, succeeded/2, retain/2]).
--export([dialled/3, dial_failed/4, evicted/3, duplicate/2, check_listing/2]).
+-export([dialled/3, dial_failed/4, evicted/3, duplicate/2, sync/2, check_listing/2]).
 -export_type([report/0]).
 -include_lib("kernel/include/logger.hrl").
 
--type subject() :: plan | register | wait | {dial | evict | duplicate, node()}.
+-type subject() :: plan | register | wait | {dial | evict | duplicate | sync, node()}.
 -type level() :: info | notice | warning.
 -record(report, {
     errors = #{} :: #{subject() => {Code :: atom() | binary(), Message :: binary(), At :: integer(), level()}},
@@ -99,6 +99,17 @@ duplicate_error() ->
         "More than one running node is named ~ts. The name may have a loopback address or a shared host name, an old "
         "node may still run, or one node may register twice. Give each node its own name.",
     {error, duplicate_name, io_lib:format(Format, [node()])}.
+
+%% Records whether `global:sync/0' hangs.
+-spec sync(hangs | ended, report()) -> report().
+sync(hangs, Report) ->
+    Message =
+        "This node is connected, but has not joined, because global:sync has not ended. Check whether a member is "
+        "dead, hangs, or is a visible node without global. If none is, restart this node.",
+    failed({sync, node()}, {error, not_joined, Message}, warning, Report);
+sync(ended, Report) ->
+    ?LOG_NOTICE("rollcall: global:sync has ended"),
+    succeeded({sync, node()}, Report).
 
 %% Logs that no source lists this node. That is normal in a deploy, and may be intended.
 -spec check_listing(Plan :: map(), report()) -> report().

@@ -3,7 +3,7 @@
 %% The client gets `{Pid, {settled, Peers}}' whenever the dials are over and `global' is synced. It stops this job
 %% once those peers are enough (`rollcall_peers:check_join/3'). It gets `{Pid, {unjoined, Message}}' if the application
 %% should not wait any longer for a member that seems to be dead. A dead node cannot be told from a slow one, so each
-%% wait is a share of `join_timeout'.
+%% wait is a share of `join_timeout'. It gets `{Pid, {sync, hangs}}' when a sync is overdue, and `ended' after that.
 -module(rollcall_start).
 
 -export([start_link/1, planned/3]).
@@ -13,6 +13,8 @@
 -define(LATE_TICK, 1000).
 %% The longest wait for one node that may be dead, however long `join_timeout' is.
 -define(MAX_WAIT, 5000).
+%% When a sync is taken to hang, as in core/health/unsynced.ts.
+-define(SYNC_OVERDUE, 10000).
 
 -record(start, {
     client :: pid(),
@@ -101,8 +103,7 @@ sync([Peer | _], #start{changed_at = ChangedAt} = Start) ->
     case application:get_env(kernel, connect_all, true) of
         true ->
             BeganAt = now_ms(),
-            Sync = fun() -> {ok, global:sync()} end,
-            rollcall_job:race(Sync, fun() -> find_silent(Peer, Start) end, response_time(Start) div 2),
+            await_sync(Peer, Start),
             %% `global' dials those only after the sync, so the wait begins again after a slow one.
             WasSlow = now_ms() - BeganAt > ?TICK,
             [self() ! synced || WasSlow],
@@ -111,6 +112,20 @@ sync([Peer | _], #start{changed_at = ChangedAt} = Start) ->
         false ->
             true
     end.
+
+await_sync(Peer, #start{client = Client} = Start) ->
+    Sync = fun() -> {ok, global:sync()} end,
+    FindSilent = fun() -> find_silent(Peer, Start) end,
+    Job = rollcall_job:start(fun() -> rollcall_job:race(Sync, FindSilent, response_time(Start) div 2) end),
+    receive
+        {job, Job, _} -> ok
+    after ?SYNC_OVERDUE ->
+        Client ! {self(), {sync, hangs}},
+        receive
+            {job, Job, _} -> Client ! {self(), {sync, ended}}
+        end
+    end,
+    rollcall_job:stop(Job).
 
 %% `global' cannot sync until a silent member has timed out, which takes `net_ticktime'.
 find_silent(Peer, Start) ->

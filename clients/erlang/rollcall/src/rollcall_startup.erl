@@ -4,7 +4,7 @@
 %% with a delay asks the client for another plan after that time.
 -module(rollcall_startup).
 
--export([new/1, watch/1, left/1, is_joined/1, is_busy/1]).
+-export([new/1, watch/1, left/1, is_joined/1, is_busy/1, note_sync/2, is_unsynced/1]).
 -export([plan_requested/1, planned/4, plan_failed/4, registered/3, registration_failed/3]).
 -export([check_join/3, check_ready/3]).
 -export_type([startup/0]).
@@ -17,6 +17,8 @@
     phase = out :: out | {joining, pid()} | joined,
     %% Two nodes that start together could each get a plan without the other, unless they have registered before it.
     registration :: pending | after_plan | before_plan,
+    %% The rollcall_start whose sync hangs.
+    unsynced = none :: pid() | none,
     is_planning = false :: boolean(),
     readiness = rollcall_readiness:new() :: rollcall_readiness:readiness()
 }).
@@ -56,6 +58,15 @@ is_busy(#startup{phase = Phase}) ->
         joining -> true;
         Dials -> Dials > 0 andalso Phase =/= joined
     end.
+
+-spec note_sync({pid(), {sync, hangs | ended}}, startup()) -> startup().
+note_sync({Pid, {sync, hangs}}, Startup) -> Startup#startup{unsynced = Pid};
+note_sync({_, {sync, ended}}, Startup) -> Startup#startup{unsynced = none}.
+
+%% Whether `global:sync/0' hangs.
+-spec is_unsynced(startup()) -> boolean().
+is_unsynced(#startup{phase = Phase, unsynced = Pid}) ->
+    Phase =:= {joining, Pid}.
 
 %% The calls to the function
 

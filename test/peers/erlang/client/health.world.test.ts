@@ -15,6 +15,7 @@ import { createTable, CREDENTIALS } from '../../aws/dynamodb-table.ts'
 import { missingLambda, startLambda } from '../../aws/lambda.ts'
 import { startMoto } from '../../aws/moto.ts'
 import type { Peer } from '../erlang.ts'
+import { HOLD_LOCK } from '../hanging-sync.ts'
 import { filterPackets, type Lab, type LabOptions, labSuite, openLab } from './client-lab.ts'
 import { meshOf } from './erlang-client.ts'
 
@@ -165,6 +166,28 @@ describe("a function's health names each fault, and no rolling deploy", labSuite
     const counted = events.filter(({ message }) => filter.test(message))
     assert.ok(counted.length > 0)
     for (const { message } of counted) assert.match(JSON.parse(message).message, /^cluster degraded: /)
+  })
+})
+
+describe('a node whose global:sync hangs', labSuite(OTP), () => {
+  it('says so, and is degraded until the sync ends', { skip: missingPrograms('curl') }, async (t) => {
+    const lab = await openLab(t, OTP, { listed: [1, 2] })
+    const [member] = await lab.cluster([1])
+    await member.evaluate(HOLD_LOCK)
+    const peer = await lab.boot(2)
+    await lab.start(peer, 'join_timeout => 0')
+    const untilStatus = (status: string) =>
+      until(status, async () => (await readInLab(lab)).status === status, { intervalMs: POLL_MS })
+
+    await untilStatus('degraded')
+    const [{ code, nodes }] = (await readInLab(lab)).reasons
+    assert.deepEqual([code, nodes], ['not_joined', [peer.node]])
+    assert.equal(await peer.evaluate('{length(nodes()), maps:get(joined, rollcall:status())}'), '{1,false}')
+    assert.match(await peer.evaluate('maps:get(troubles, rollcall:status())'), /global:sync has not ended/)
+
+    await member.evaluate('exit(whereis(lock_holder), kill)')
+    await untilStatus('connected')
+    assert.equal(await peer.evaluate('maps:get(troubles, rollcall:status())'), '#{}')
   })
 })
 

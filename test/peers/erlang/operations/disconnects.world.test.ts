@@ -92,6 +92,24 @@ test('a node is not joined while its global:sync hangs, and is once that ends', 
   await until('the warning to end', async () => !(await controller.run('status')).stdout.includes('global:sync'))
 })
 
+test('a sidecar warns while global:sync hangs, and its function names the node', { skip }, async (t) => {
+  const { mesh, nodes, names } = await startNodes(t, 2)
+  const topologies = { web: { sources: [{ static: { nodes: names } }] } }
+  const { url, close } = await serve({ config: parseConfig({ topologies, log: { level: 'silent' } }), port: 0 })
+  t.after(close)
+  const statusOfNode = async () => (await (await fetch(`${url}/v1/topologies/web/health`)).json()).members[1].status
+  await nodes[0].evaluate(HOLD_LOCK)
+  const sidecar = await mesh.control({ ...sidecarOf(nodes[1]), topology: { sources: [{ function: { url } }] } })
+
+  await sidecar.emits(undefined, ({ code }) => code === 'not_joined')
+  assert.equal(await nodes[1].evaluate(`{length(nodes()), length(${SYNCERS})}`), '{1,1}')
+  await until('the health to name the node', async () => (await statusOfNode()) === 'degraded')
+  assert.match((await sidecar.run('status')).stdout, /global:sync has not ended: n2@/)
+
+  await nodes[0].evaluate('exit(whereis(lock_holder), kill)')
+  await until('the health to recover', async () => (await statusOfNode()) === 'connected')
+})
+
 test("a sidecar's reasons reach its discovery function, also after a reload", { skip }, async (t) => {
   const { mesh, nodes, names } = await startNodes(t, 2)
   const topologies = { web: { interval: '500ms', sources: [{ registry: { store: 'memory' } }] } }
