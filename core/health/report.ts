@@ -1,5 +1,6 @@
-// What a node tells the discovery function about its own connections. A report has no times, so it stays the same while
-// the cluster does. The function dates it, and learns how long a peer has been missing by comparing successive reports.
+// What a node tells the discovery function about its own connections. A report has no durations, so it says the same
+// while the cluster stays the same. The function dates it by its own clock, and learns how long a peer has been missing
+// by comparing successive reports.
 import * as z from 'zod/mini'
 import { nodeNameSchema } from '../model/member-schema.ts'
 import type { NodeName } from '../model/node-name.ts'
@@ -13,6 +14,8 @@ export const REPORT_INTERVAL_MS = 5_000
 
 /** How many characters of a version or an error code are kept. */
 export const MAX_TEXT_LENGTH = 64
+// No request takes longer. A report that seems later than this is from a clock that was set back.
+const MAX_LATE_MS = 60_000
 // The length of an atom.
 const MAX_NAME_LENGTH = 255
 /** The reasons for a disconnect that are kept as they are. A reason becomes the label of a metric. */
@@ -42,6 +45,8 @@ export interface DisconnectCount {
 export interface HealthReport {
   /** The version of the node's client or agent. */
   readonly version: string
+  /** When the node sent it, in ms since the Unix epoch. It only puts the reports of one node in order. */
+  readonly sentAt?: number | undefined
   /** How many of its expected peers it is connected to. */
   readonly connected: number
   /** How many peers it should be connected to. Absent before its first plan, when it can only count connections. */
@@ -81,6 +86,7 @@ export const missingPeerSchema = z.object({
 /** The schema of a {@link HealthReport}. */
 export const reportSchema = z.object({
   version: z.string(),
+  sentAt: z.optional(z.number()),
   connected: count,
   expected: z.optional(count),
   missing: z.optional(z.array(missingPeerSchema)),
@@ -121,9 +127,23 @@ function plain(text: string, maxLength = MAX_TEXT_LENGTH): string {
   return text.slice(0, maxLength).replace(/[^ -~]/g, '?')
 }
 
+/** Gives the untrusted report of a node before 0.5.0 the time at which its request arrived. */
+export function withSentAt(given: unknown, arrivedAt: number): unknown {
+  // Only a map has a version.
+  return (given as HealthReport | undefined)?.version === undefined
+    ? given
+    : { sentAt: arrivedAt, ...(given as object) }
+}
+
+/** Whether a report was sent before one that has already been received. Requests can overtake each other. */
+export function isLate(sentAt: number | undefined, lastSentAt: number | undefined): boolean {
+  return sentAt !== undefined && lastSentAt !== undefined && sentAt < lastSentAt && lastSentAt - sentAt < MAX_LATE_MS
+}
+
 /** Returns what to keep after a report. `before` is the node's previous one, unless that is too old to count. */
 export function receiveReport(given: HealthReport, before: StoredReport | undefined, now: number): StoredReport {
   const { connected, expected = connected, missing = [] } = given
+  if (before !== undefined && isLate(given.sentAt, before.sentAt)) return before
   // Each cron job begins with a bare count. It must not erase what the last job found missing.
   if (given.expected === undefined && before?.connected === connected && before.expected > connected) return before
   const peers = missing.map((peer) => {

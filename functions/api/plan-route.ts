@@ -1,5 +1,6 @@
 // `POST plan`: runs the core's plan for one node, on the cached responses of the sources.
 import type { AuthEntry } from '../../core/config/config.ts'
+import { withSentAt } from '../../core/health/report.ts'
 import { type Member, memberNamed } from '../../core/model/member.ts'
 import { isErlangName, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
 import { droppedNodes } from '../../core/plan/dropped.ts'
@@ -58,11 +59,15 @@ export function createPlanRoute(parts: PlanParts): (c: RequestContext, authorize
   const { now, registration, health, counters, isPolled, freezes, enqueue, refreshed, dated } = parts
 
   async function makePlan(c: RequestContext, { caller, cache }: Authorized): Promise<Reply> {
-    const { self, connected, ended, farewells, state, report } = await readPlanRequest(
-      c.req.raw,
-      () => enqueue(caller),
-      c.env?.shortcuts,
-    )
+    const arrivedAt = now()
+    const {
+      self,
+      connected,
+      ended,
+      farewells,
+      state,
+      report: given,
+    } = await readPlanRequest(c.req.raw, () => enqueue(caller), c.env?.shortcuts)
     authorize(caller, { verb: 'plan', node: self })
     const askedAt = now()
     const isReportOnly = preferredReturn(c) === 'minimal'
@@ -70,6 +75,7 @@ export function createPlanRoute(parts: PlanParts): (c: RequestContext, authorize
     const mayBeNew = !isReportOnly && (isStarting || !hasMember(connected, cache))
     const unread = mayBeNew ? await rereadRegistry(c, cache) : undefined
     await refreshed(c, cache, { isStarting, spentMs: Math.max(0, now() - askedAt) })
+    const report = withSentAt(given, arrivedAt)
     health.keep(cache, self, report)
     counters?.planned(cache, self, report)
     // An agent makes its own plans, and sends this request only for its report.

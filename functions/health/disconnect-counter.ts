@@ -1,7 +1,7 @@
 // Counts the disconnects of a topology. A report has its node's totals, so a lost or repeated report changes nothing,
 // and the counter adds what has grown since the last one. A node's first report adds nothing: after a restart of the
 // function, the whole history of the cluster would look like a burst of disconnects.
-import { type DisconnectCount, type HealthReport, parseReport } from '../../core/health/report.ts'
+import { type DisconnectCount, type HealthReport, isLate, parseReport } from '../../core/health/report.ts'
 import { memberNamed } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
@@ -18,7 +18,7 @@ export interface DisconnectCounters {
 /** The disconnects that the members of one topology have reported to this instance. */
 export interface DisconnectCounter {
   /** Takes a node's totals, if it has sent any. */
-  update(node: NodeName, reported: readonly DisconnectCount[] | undefined): void
+  update(node: NodeName, reported: readonly DisconnectCount[] | undefined, sentAt?: number): void
   /** The counts by reason. They never decrease. */
   read(): Record<string, number>
 }
@@ -44,11 +44,11 @@ export function createDisconnectCounters(): DisconnectCounters {
 
   return {
     read: (cache) => counterOf(cache).read(),
-    registered: (cache, node, report) => counterOf(cache).update(node, report?.disconnects),
+    registered: (cache, node, report) => counterOf(cache).update(node, report?.disconnects, report?.sentAt),
 
     planned(cache, node, report) {
-      const reported = report ? parseReport(report)?.disconnects : undefined
-      if (reported !== undefined && isListed(cache, node)) counterOf(cache).update(node, reported)
+      const { disconnects, sentAt } = parseReport(report) ?? {}
+      if (disconnects !== undefined && isListed(cache, node)) counterOf(cache).update(node, disconnects, sentAt)
     },
   }
 }
@@ -60,7 +60,7 @@ function isListed(cache: TopologyCache | undefined, node: NodeName): boolean {
 /** Creates a counter that forgets the totals of former members. */
 export function createDisconnectCounter(isMember: (node: NodeName) => boolean): DisconnectCounter {
   const counts = new Map(USUAL_REASONS.map((reason) => [reason, 0]))
-  const lastReported = new Map<NodeName, readonly DisconnectCount[]>()
+  const lastReported = new Map<NodeName, { totals: readonly DisconnectCount[]; sentAt: number | undefined }>()
   let prunedSize = 0
 
   function addGrowth(before: readonly DisconnectCount[], after: readonly DisconnectCount[]): void {
@@ -75,11 +75,13 @@ export function createDisconnectCounter(isMember: (node: NodeName) => boolean): 
   return {
     read: () => Object.fromEntries(counts),
 
-    update(node, reported) {
+    update(node, reported, sentAt) {
       const before = lastReported.get(node)
-      if (before && reported) addGrowth(before, reported)
+      // Its lower totals would look like a restart.
+      if (isLate(sentAt, before?.sentAt)) return
+      if (before && reported) addGrowth(before.totals, reported)
       // A node that has just started registers without a report, so its first one counts in full.
-      lastReported.set(node, reported ?? before ?? [])
+      lastReported.set(node, { totals: reported ?? before?.totals ?? [], sentAt })
       if (lastReported.size <= 2 * prunedSize) return
       for (const name of lastReported.keys()) {
         if (name !== node && !isMember(name)) lastReported.delete(name)

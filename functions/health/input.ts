@@ -1,5 +1,5 @@
 // Collects what this instance knows about a topology, as the input of `deriveHealth`.
-import type { HealthInput } from '../../core/health/health.ts'
+import type { HealthInput, KeptReport } from '../../core/health/health.ts'
 import type { CachedSource } from '../cache/cached-source.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -24,7 +24,7 @@ export function healthInputOf(cache: TopologyCache, { registry, kept }: Reports,
     hasRegistry: registry !== undefined,
     partialReason: incomplete.length === 1 ? reasonOfRegistry(incomplete[0], registry) : undefined,
     outcome: others.length === 0 ? outcome : 'partial',
-    reportOf: (node) => registry?.reportOf(node) ?? kept.reportOf(node),
+    reportOf: (node) => newerOf(registry?.reportOf(node), kept.reportOf(node)),
     duplicateOf: registry?.duplicateOf,
     isPartial: (cache.config.mesh ?? 'full') !== 'full',
     minPeers: cache.config.policy.minPeers,
@@ -36,6 +36,11 @@ export function healthInputOf(cache: TopologyCache, { registry, kept }: Reports,
 /** Whether every source has a recent response or failure. */
 export function isCurrent(cache: TopologyCache, now: number): boolean {
   return cache.sources.every((source) => source.last() !== undefined && !isOutdated(source, cache, now))
+}
+
+/** A node whose renewal is refused goes on with plan requests, while its lease still has an older report. */
+function newerOf(first: KeptReport | undefined, second: KeptReport | undefined): KeptReport | undefined {
+  return (second?.report.at ?? -Infinity) > (first?.report.at ?? -Infinity) ? second : first
 }
 
 /** A query starts only for a request that needs the members, and a frozen one may not have ended since. */

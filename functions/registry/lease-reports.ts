@@ -2,6 +2,7 @@
 import { type Duplicate, duplicateOf } from '../../core/health/claimants.ts'
 import { claimantsOf, type Lease } from '../../core/api/lease.ts'
 import type { KeptReport } from '../../core/health/health.ts'
+import { isLate } from '../../core/health/report.ts'
 
 /** The leases that this instance has last read or written. */
 export interface LeaseReports {
@@ -30,7 +31,11 @@ export function createLeaseReports(intervalMs: () => number): LeaseReports {
       return lease?.claimants && duplicateOf(claimantsOf(lease, now))
     },
 
-    written: (lease) => void known.set(lease.member.node, { lease, read: reads }),
+    written(lease) {
+      const { node } = lease.member
+      // The store's responses to two writes can arrive in either order.
+      if (!isLate(lease.report?.at, known.get(node)?.lease.report?.at)) known.set(node, { lease, read: reads })
+    },
 
     reread() {
       const begun = ++reads

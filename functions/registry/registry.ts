@@ -190,7 +190,9 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
       },
     },
 
-    async claim(given, maxNodes) {
+    async claim({ report, ...registration }, maxNodes) {
+      // A node before 0.5.0 sends no time, and the store may take its claims in another order.
+      const given = { ...registration, report: report && { sentAt: now(), ...report } }
       await reserveQuota(memberOf(given), { by: given.by, maxNodes })
       try {
         return await change(given.node, (current, clock) => claim(given, current, { clock, now: now(), ttlMs }))

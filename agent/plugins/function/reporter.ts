@@ -42,7 +42,7 @@ export interface SentReport {
 }
 
 /**
- * Whether a report is worth a request of its own. One with missing peers is repeated twice, because the function counts
+ * Whether a report is worth a request of its own. One that shows a fault is repeated twice, because the function counts
  * a fault only when reports from both ends show it for some seconds.
  */
 export function isNews(report: HealthReport, sent: SentReport): boolean {
@@ -71,7 +71,7 @@ export function createReporter({ self, read, keeper, client, clock, log }: Repor
   function take(): HealthReport | undefined {
     const report = read()
     if (!keeper?.isRefused()) noteSent(report)
-    return report
+    return report && { ...report, sentAt: clock.now() }
   }
 
   async function sendIfDue(signal: AbortSignal): Promise<void> {
@@ -86,7 +86,7 @@ export function createReporter({ self, read, keeper, client, clock, log }: Repor
   }
 
   async function sendInPlanRequest(report: HealthReport, signal: AbortSignal): Promise<void> {
-    const body = JSON.stringify({ self, connected: [], report })
+    const body = JSON.stringify({ self, connected: [], report: { ...report, sentAt: clock.now() } })
     const request = { method: 'POST', path: `${topologyUrl(client)}/plan`, headers: { Prefer: 'return=minimal' }, body }
     try {
       const { status } = await call(request, { signal })

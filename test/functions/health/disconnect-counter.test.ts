@@ -24,6 +24,12 @@ describe('the counter of disconnects', () => {
     assert.equal(countsAfter({}, { disconnect: 5 }, undefined, { disconnect: 5 }).disconnect, 5)
   })
 
+  it('does not take a late report for a restart', () => {
+    const counter = createDisconnectCounter(() => true)
+    for (const time of [0, 2, 1, 3]) counter.update('a@h', listOf({ disconnect: time }), time)
+    assert.equal(counter.read().disconnect, 3)
+  })
+
   it('keeps growing when a node restarts', () => {
     const { disconnect, killed } = countsAfter({}, { disconnect: 5, killed: 1 }, { disconnect: 2, killed: 1 })
     assert.deepEqual([disconnect, killed], [7, 2])

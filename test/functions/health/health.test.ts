@@ -53,6 +53,19 @@ function start(options: Parameters<typeof setUp>[0] = {}) {
 
 for (const [carrier, options] of Object.entries({ renewals: {}, 'plan requests': STATIC })) {
   describe(`reports in ${carrier}`, () => {
+    it("do not replace a newer one, unless the node's clock was set back", async () => {
+      const { run, send, health, clock } = start(options)
+      async function statusAfter(wiring: Wiring, sentAt: number): Promise<string> {
+        await send(C, { ...reportOf(C, NODES, wiring), sentAt })
+        return (await health()).status
+      }
+      await run(40, WHOLE)
+      clock.pass(10_000)
+      assert.equal(await statusAfter(WHOLE, 9e12), 'connected')
+      assert.equal(await statusAfter(WRONG_COOKIE, 9e12 - 5_000), 'connected')
+      assert.equal(await statusAfter(WRONG_COOKIE, 9e12 - 3_600_000), 'unknown')
+    })
+
     it('give the route, the page and the metrics the same verdict', async () => {
       const { run, health, text, clock } = start(options)
       async function assertVerdict(status: string, kind: string): Promise<void> {
@@ -295,16 +308,55 @@ describe('a renewal with a report', () => {
     }
   })
 
-  it('is not replaced by a read of the store that began before it', () => {
+  it('is not replaced by a read or a write of the store that began before it', () => {
     const reports = createLeaseReports(() => 0)
     const leaseAt = (at: number) => ({ member: { node: A }, ttlMs: 1, report: { at } })
     const refill = reports.reread()
     reports.written(leaseAt(2))
     refill([leaseAt(1)])
+    reports.written(leaseAt(1))
     assert.equal(reports.reportOf(A).report.at, 2)
     reports.reread()([])
     assert.equal(reports.reportOf(A), undefined)
   })
+})
+
+it('reports without a time count in the order in which their requests arrived', async () => {
+  const { app, run, health } = start(STATIC)
+  const { readable, writable } = new TransformStream()
+  const slow = app.request('/v1/topologies/web/plan', { method: 'POST', body: readable, duplex: 'half' })
+  const body = writable.getWriter()
+  await body.write(Buffer.from(JSON.stringify({ self: C, connected: [], report: reportOf(C, NODES, WRONG_COOKIE) })))
+  await run(5, WHOLE)
+  await body.close()
+  assert.equal((await slow).status, 200)
+  assert.equal((await health()).status, 'connected')
+})
+
+it("a plan request's report replaces an older one in the lease", async () => {
+  const { run, plan, health, clock } = start()
+  await run(40, WHOLE)
+  clock.pass(1_000)
+  await plan(C, reportOf(C, NODES, WRONG_COOKIE))
+  assert.equal((await health()).members[2].report.connected, 0)
+})
+
+it('a stopped node is a fault after a minute again, once a long TTL has been lowered', async () => {
+  const withTtl = (holdsMs: number) => async (context) => ({ ...(await complete(...NODES)(context)), holdsMs })
+  const { source, say } = createScripted(withTtl(100_000))
+  const { run, send, health, clock } = start({ ...STATIC, loaders: { static: async () => source } })
+  async function statusAfterStop(): Promise<string> {
+    for (const ms of [5_000, 65_000]) {
+      clock.pass(ms)
+      for (const node of [A, B]) await send(node, reportOf(node, NODES, apart([[C]], { code: 'not_registered' })))
+    }
+    return (await health()).status
+  }
+  await run(5, WHOLE)
+  say(withTtl(5_000))
+  assert.equal(await statusAfterStop(), 'unknown')
+  await run(150, WHOLE)
+  assert.equal(await statusAfterStop(), 'degraded')
 })
 
 it('an instance forgets the reports of former members', () => {

@@ -44,7 +44,7 @@ function setUp(name = 'static', longPoll?: AbortSignal) {
     assert.match(last, /^state \{/)
     // rest.test.ts has the lines for a caller that rests.
     return {
-      lines: lines.filter((line) => !/^(revision|rest) /.test(line)),
+      lines: lines.filter((line) => !/^(lag|revision|rest) /.test(line)),
       state: JSON.parse(last.slice('state '.length)) as unknown,
     }
   }

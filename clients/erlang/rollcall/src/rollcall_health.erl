@@ -19,6 +19,8 @@
     expected := non_neg_integer(),
     missing := [{binary(), {rollcall_mesh:cause(), IsUnexpected :: boolean()}}],
     disconnects => rollcall_disconnects:disconnects(),
+    %% The system time in ms, by which the function recognizes a late report.
+    sent_at => integer(),
     unsynced => boolean(),
     first_peer := binary() | none
 }.
