@@ -17,7 +17,7 @@ import type { Facts, Sighting } from './facts.ts'
 import { listWithCodes, whyNotFormed } from './formation.ts'
 import { judgeGroups } from './groups.ts'
 import { membersOf } from './members.ts'
-import { countConnected, type PeerConnectionState, type Roster } from './peers.ts'
+import { countConnected, isMissing, type Roster } from './peers.ts'
 import { isAbsent } from './reach.ts'
 import { type Condition, isNot, TRUE } from './ready.ts'
 import { missingUnlisted, sourcesOf } from './sightings.ts'
@@ -37,7 +37,6 @@ export interface FormedVerdict {
 }
 
 const UNPLANNED: PlanTopologyReport = { formed: false, sources: {} }
-const DIALLED_SOON: ReadonlySet<PeerConnectionState> = new Set(['dialling', 'backoff', 'refused'])
 
 /** Applies the definition above. */
 export function judgeFormed(topology: string, evidence: Evidence): FormedVerdict {
@@ -78,7 +77,7 @@ function whyOutnumbered({ roster, sightings, facts }: Evidence): string | undefi
     return `${count}, and cannot connect to ${refusing.length} running nodes: ${listWithCodes(refusing)}. ${cause}`.trim()
   }
   if (isDryRun || isPaused) return undefined
-  const untried = roster.peers.filter(({ node, state }) => DIALLED_SOON.has(state) && !failures?.has(node))
+  const untried = roster.peers.filter((peer) => isMissing(peer) && peer.state !== 'lost' && !failures?.has(peer.node))
   if (refusing.length + untried.length <= connected) return undefined
   return `${count}, and is still dialling ${listNames(untried.map(({ node }) => node))}.`
 }

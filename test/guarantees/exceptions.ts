@@ -59,14 +59,6 @@ export const EXCEPTIONS: readonly Exception[] = [
     checks: [],
   },
   {
-    guarantee: 'True reports',
-    setups: ['cron per node'],
-    reason:
-      'If all other hosts are deleted without `rollcall leave`, the last job cannot tell that from a partition, and fails for about ten minutes',
-    checks: ['quietSince', 'fine'],
-    scenarios: ['scale to one and back'],
-  },
-  {
     guarantee: 'Readiness causes no outage',
     setups: ['cron', 'cron per node'],
     reason: 'Nothing runs between jobs to answer a readiness probe, so no node is held back',

@@ -98,6 +98,14 @@ test('a peer that refuses is no failure of a sidecar, and silent peers do not ex
   assert.match(whyRoundFailed(snapshotOf(factsOf(NODE_ROLE, { [A]: 'silent' }))), /has not joined.* 0 of 1 /)
 })
 
+test('a new node with few peers waits for its queued dials, unless none will be made', () => {
+  const nodes = { [A]: 'responds', [B]: 'pending', [C]: 'pending' }
+  const facts = { ...factsOf(NODE_ROLE, nodes, { policy: { dialsPerRound: 0 } }), failures: new Map() }
+  assert.match(snapshotOf(facts).ready.message, /only 1 connected peer, and is still dialling app@10.0.0.2, /)
+  assert.equal(snapshotOf({ ...facts, isPaused: true }).ready.status, 'true')
+  assert.equal(snapshotOf({ ...facts, isDryRun: true }).ready.status, 'true')
+})
+
 test('a node is ready beside stopped peers only on current and complete evidence', () => {
   const facts = factsOf(NODE_ROLE, { [A]: 'stopped', [B]: 'stopped' })
   const readiness = (more) => snapshotOf({ ...facts, ...more }).ready.status

@@ -343,8 +343,8 @@ it("a plan request's report replaces an older one in the lease", async () => {
 
 it('a stopped node is a fault after a minute again, once a long TTL has been lowered', async () => {
   const withTtl = (holdsMs: number) => async (context) => ({ ...(await complete(...NODES)(context)), holdsMs })
-  const { source, say } = createScripted(withTtl(100_000))
-  const { run, send, health, clock } = start({ ...STATIC, loaders: { static: async () => source } })
+  const scripted = createScripted(withTtl(100_000))
+  const { run, send, health, clock } = start({ ...STATIC, loaders: { static: async () => scripted.source } })
   async function statusAfterStop(): Promise<string> {
     for (const ms of [5_000, 65_000]) {
       clock.pass(ms)
@@ -353,7 +353,7 @@ it('a stopped node is a fault after a minute again, once a long TTL has been low
     return (await health()).status
   }
   await run(5, WHOLE)
-  say(withTtl(5_000))
+  scripted.say(withTtl(5_000))
   assert.equal(await statusAfterStop(), 'unknown')
   await run(150, WHOLE)
   assert.equal(await statusAfterStop(), 'degraded')

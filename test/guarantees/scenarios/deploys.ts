@@ -138,6 +138,22 @@ export const DEPLOYS: readonly Scenario[] = [
     },
   },
   {
+    name: 'two new nodes with the same wrong cookie',
+    slowIn: ['function', 'controller', 'cron', 'cron per node'],
+    isTestOnly: true,
+    nodes: [1, 2],
+    async run(cluster, expect) {
+      await expect.ready(1)
+      await cluster.list(3, 4)
+      await Promise.all([3, 4].map((host) => cluster.boot(host, 'the-cookie-of-another-cluster')))
+      await expect.notFine(3)
+      await expect.notReady(3)
+      await expect.notReady(4)
+      await expect.ready(1)
+      await expect.noHarm([1, 2])
+    },
+  },
+  {
     name: 'repair while all old nodes crash',
     slowIn: ['cron', 'cron per node'],
     isTestOnly: true,
