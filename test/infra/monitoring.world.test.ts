@@ -1,16 +1,14 @@
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { stringify } from 'yaml'
 import { startCli, temporaryDirectory } from '../support/cli-process.ts'
 import { serveLoopback } from '../support/loopback.ts'
 import { startEpmd, startErl } from '../peers/erlang/erlang.ts'
 import { freePort } from '../support/free-ports.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { until } from '../support/until.ts'
+import { startPrometheus } from './prometheus.ts'
 
 const DIRECTORY = join(import.meta.dirname, '../../infra/monitoring')
 
@@ -50,22 +48,7 @@ test('each panel shows data from real agents or a discovery function, and Promet
   )
   targets.push(host)
 
-  const address = `127.0.0.1:${await freePort()}`
-  const settings = {
-    global: { scrape_interval: '1s', evaluation_interval: '1s' },
-    rule_files: [join(DIRECTORY, 'rules.yaml')],
-    scrape_configs: [{ job_name: 'rollcall', static_configs: [{ targets }] }],
-  }
-  await writeFile(join(directory.path, 'prometheus.yml'), stringify(settings))
-  const server = spawn('prometheus', ['--config.file=prometheus.yml', `--web.listen-address=${address}`], {
-    cwd: directory.path,
-    stdio: 'ignore',
-  })
-  t.after(async () => {
-    server.kill('SIGKILL')
-    await once(server, 'exit')
-  })
-  const ask = async (path: string) => (await (await fetch(`http://${address}/api/v1/${path}`)).json()).data
+  const ask = await startPrometheus(t, targets, await readFile(join(DIRECTORY, 'rules.yaml'), 'utf8'))
 
   const { panels } = JSON.parse(await readFile(join(DIRECTORY, 'dashboard.json'), 'utf8'))
   for (const { title, targets } of panels) {
