@@ -14,10 +14,9 @@ export async function startPrometheus(t: TestContext, targets: readonly string[]
     scrape_configs: [{ job_name: 'rollcall', static_configs: [{ targets }] }],
   }
   const directory = await temporaryDirectory({ 'prometheus.yml': stringify(settings), 'rules.yaml': rules })
-  const server = spawn('prometheus', ['--config.file=prometheus.yml', `--web.listen-address=${address}`], {
-    cwd: directory.path,
-    stdio: 'ignore',
-  })
+  // Debian's build has one default path for all processes, so a test would see the samples of earlier runs.
+  const flags = ['--config.file=prometheus.yml', '--storage.tsdb.path=data', `--web.listen-address=${address}`]
+  const server = spawn('prometheus', flags, { cwd: directory.path, stdio: 'ignore' })
   const exited = once(server, 'exit')
   t.after(async () => {
     server.kill('SIGKILL')
