@@ -61,13 +61,13 @@ describe('GET health?strict', { timeout: 60_000 }, () => {
   })
 
   it('waits for a slow source if nobody else has called lately', async (t) => {
-    const { source, say } = createScripted(complete())
+    const scripted = createScripted(complete())
     const topologies = topologiesOf({ web: { sources: [{ static: { nodes: NODES } }], policy: { minPeers: 0 } } })
-    const { app, clock } = setUp({ topologies, loaders: { static: async () => source } })
+    const { app, clock } = setUp({ topologies, loaders: { static: async () => scripted.source } })
     await app.request(HEALTH)
     clock.pass(60_000)
     const slow = Promise.withResolvers<void>()
-    say((context) => slow.promise.then(() => complete()(context)))
+    scripted.say((context) => slow.promise.then(() => complete()(context)))
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const response = app.request(`${HEALTH}?strict`)
     await setImmediate()

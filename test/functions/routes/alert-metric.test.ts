@@ -28,13 +28,13 @@ describe('rollcall_function_alert', { timeout: 60_000 }, () => {
 
   it('waits for a slow source if nobody else has called lately', async (t) => {
     t.mock.timers.enable({ apis: ['setTimeout', 'Date'], now: Date.UTC(2026, 0, 1) })
-    const { source, say } = createScripted(complete())
+    const scripted = createScripted(complete())
     const web = { sources: [{ static: { nodes: ['a@h'] } }], alert: true, policy }
-    const scrape = scraperOf({ web }, { static: async () => source })
+    const scrape = scraperOf({ web }, { static: async () => scripted.source })
     await scrape()
     t.mock.timers.tick(60_000)
     const slow = Promise.withResolvers<void>()
-    say((context) => slow.promise.then(() => complete()(context)))
+    scripted.say((context) => slow.promise.then(() => complete()(context)))
     const scraped = scrape()
     await setImmediate()
     t.mock.timers.tick(2 * FRESH_WAIT_MS)
