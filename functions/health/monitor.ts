@@ -10,7 +10,6 @@ import type { TopologyCache } from '../cache/topology-cache.ts'
 import type { Registry } from '../registry/registry.ts'
 import { healthInputOf, isCurrent } from './input.ts'
 import { createPlanReports, type PlanReports, readReport } from './reports.ts'
-import { isScaledToZero } from './scaled-to-zero.ts'
 
 /** What an app does with the health of its topologies. */
 export interface HealthMonitor {
@@ -50,8 +49,7 @@ export function createHealthMonitor({ registryOf, now, log, warns, saved }: Moni
   }
 
   function of(cache: TopologyCache): Health {
-    const input = healthInputOf(cache, { registry: registryOf(cache), kept: reportsOf(cache) }, now())
-    const health = deriveHealth(isScaledToZero(cache, input) ? { ...input, outcome: 'complete' } : input)
+    const health = deriveHealth(healthInputOf(cache, { registry: registryOf(cache), kept: reportsOf(cache) }, now()))
     const key = `warning ${cache.topology}`
     const hasWarned = isWithin(WARNING_INTERVAL_MS, warnedAt.get(cache)) || saved?.get(key) !== undefined
     if (warns && health.status === 'degraded' && isCurrent(cache, now()) && !hasWarned) {
