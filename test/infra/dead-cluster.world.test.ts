@@ -1,0 +1,93 @@
+// Real nodes register with `rollcall serve`, which a real Prometheus scrapes. The full run has the rules as they ship,
+// and the usual run shortens their five minutes. The times are printed, and not asserted.
+import assert from 'node:assert/strict'
+import { readFile } from 'node:fs/promises'
+import { test } from 'node:test'
+import { clientFlags, COOKIE } from '../peers/erlang/client/client-lab.ts'
+import { meshOf, startClient } from '../peers/erlang/client/erlang-client.ts'
+import { type Peer, startEpmd, startErl } from '../peers/erlang/erlang.ts'
+import { joinReleases, missingReleases } from '../support/otp.ts'
+import { startServe } from '../support/serve-process.ts'
+import { isFull } from '../support/suites.ts'
+import { soon, until } from '../support/until.ts'
+import { startPrometheus } from './prometheus.ts'
+
+const [OTP] = joinReleases
+const ALERT = 'RollcallClusterNotConnected'
+const FOR_S = isFull ? 300 : 60
+const PATIENT = { timeoutMs: 600_000, intervalMs: 500 }
+const sources = [{ registry: { store: 'memory' } }]
+const topologies = {
+  web: { sources, alert: true },
+  alive: { sources, alert: true },
+  scaled: { sources, alert: true, policy: { minPeers: 0 } },
+  unwatched: { sources },
+}
+
+async function readRules(): Promise<string> {
+  const shipped = await readFile(new URL('../../infra/monitoring/rules.yaml', import.meta.url), 'utf8')
+  return isFull ? shipped : shipped.replaceAll('for: 5m', `for: ${FOR_S}s`)
+}
+
+async function stop(peer: Peer): Promise<void> {
+  peer.signal('SIGTERM')
+  await assert.rejects(soon(`${peer.node} to stop`, peer.evaluate('timer:sleep(infinity)')), /ended/)
+}
+
+test('Prometheus alerts when all nodes are killed, but not for a rolling deploy or an app that is scaled to zero', {
+  skip: missingReleases([OTP], 'prometheus'),
+  timeout: 1_200_000,
+}, async (t) => {
+  const epmd = await startEpmd()
+  t.after(() => epmd.stop())
+  const { url } = await startServe(t, { topologies })
+  const flags = await clientFlags(OTP)
+  let started = 0
+
+  async function start(topology: string): Promise<Peer> {
+    const name = `app${++started}@127.0.0.1`
+    const peer = await startErl({ name, cookie: COOKIE, epmdPort: epmd.port, otp: OTP, flags })
+    t.after(() => peer.kill())
+    await startClient(peer, `url => "${url}", topology => ${topology}, register => true`)
+    return peer
+  }
+
+  const strictStatus = async () => (await fetch(`${url}/v1/topologies/web/health?strict`, { method: 'HEAD' })).status
+  const [, scaled, ...peers] = await Promise.all(['alive', 'scaled', 'web', 'web', 'web'].map(start))
+  await until('a connected cluster', async () => (await strictStatus()) === 200, PATIENT)
+  const ask = await startPrometheus(t, [new URL(url).host], await readRules())
+  const query = async (expression: string) => (await ask(`query?query=${encodeURIComponent(expression)}`)).result
+  const isTrue = async (expression: string) => (await query(expression)).length > 0
+  const untilConnected = () =>
+    until('a connected cluster without a pending alert', () =>
+      isTrue('rollcall_function_alert{topology="web"} == 0 unless on (topology) ALERTS'),
+    )
+
+  async function everFired(): Promise<string[]> {
+    const series = await query('last_over_time(ALERTS{alertstate="firing"}[1h])')
+    return series.map(({ metric }) => `${metric.alertname} ${metric.topology}`)
+  }
+
+  await untilConnected()
+  await stop(scaled)
+  // The deploys continue for longer than the rule waits, or they would prove nothing. There is one scrape a second.
+  let deploys = 0
+  do {
+    for (const [index, old] of peers.entries()) {
+      peers[index] = await start('web')
+      await meshOf([old, ...peers])
+      await stop(old)
+    }
+    await untilConnected()
+    deploys++
+  } while (await isTrue(`count_over_time(up[1h]) < ${FOR_S + 10}`))
+  assert.deepEqual(await everFired(), [])
+  t.diagnostic(`${deploys} rolling deploys raised no alert`)
+
+  await Promise.all(peers.map((peer) => peer.kill()))
+  const killedAt = performance.now()
+  await until('the alert', async () => (await everFired()).length > 0, PATIENT)
+  t.diagnostic(`the alert fired ${Math.round((performance.now() - killedAt) / 1_000)} s after the kill`)
+  assert.deepEqual(await everFired(), [`${ALERT} web`])
+  assert.equal(await strictStatus(), 424)
+})
