@@ -22,7 +22,8 @@ export function healthInputOf(cache: TopologyCache, { registry, kept }: Reports,
     // A failing source may be the one that lists them.
     unlisted: hasFailure ? [] : kept.unlisted({ members, now }),
     hasRegistry: registry !== undefined,
-    partialReason: incomplete.length === 1 ? reasonOfRegistry(incomplete[0], registry) : undefined,
+    partialReason:
+      incomplete.length === 1 && isCurrent(cache, now) ? reasonOfRegistry(incomplete[0], registry) : undefined,
     outcome: others.length === 0 ? outcome : 'partial',
     reportOf: (node) => newerOf(registry?.reportOf(node), kept.reportOf(node)),
     duplicateOf: registry?.duplicateOf,

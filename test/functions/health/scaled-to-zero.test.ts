@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { reportOf } from '../../support/reports.ts'
 import { createScripted, topologiesOf } from '../../support/scripted.ts'
 import { MEMBERS, setUp } from '../registry/registry-app.ts'
@@ -43,6 +44,21 @@ describe('an empty registry with minPeers: 0', { timeout: 60_000 }, () => {
 
   it('is unknown if its store fails', async () => {
     assert.equal(await start({ stores: { memory: () => Promise.reject(new Error('down')) } }).status(), 'unknown')
+  })
+
+  it('is unknown while its store hangs, and the last list is outdated', async () => {
+    const resumed = Promise.withResolvers()
+    let gate
+    async function memory(options) {
+      const store = await openMemoryStore(options)
+      return { ...store, read: (signal) => Promise.resolve(gate).then(() => store.read(signal)) }
+    }
+    const { clock, status } = start({ stores: { memory } })
+    assert.equal(await status(), 'connected')
+    gate = resumed.promise
+    clock.pass(60_000)
+    assert.equal(await status(), 'unknown')
+    resumed.resolve()
   })
 
   it('is unknown beside another source that is partial', async () => {
