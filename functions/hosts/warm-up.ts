@@ -39,6 +39,10 @@ export function warmUp(options: EdgeOptions): void {
   const observation = { source: 'dns', at: 0, ...outcome }
   const web = { intervalMs: 1, policy, sources: ['dns'], observations: [observation] }
   const { plan, peers, outlook } = planWithPeers(undefined, { self, now: 0, links: [], topologies: { web } })
-  planText(plan, { peers: peers(), policy, outlook: outlook(), delisted: [], revision: '' }, { now: 0, intervalMs: 1 })
+  planText(
+    plan,
+    { peers: peers(), policy, outlook: outlook(), delisted: [], dropped: [], revision: '' },
+    { now: 0, intervalMs: 1 },
+  )
   stateSchema.safeParse(plan.state)
 }
