@@ -23,15 +23,16 @@ const PEER = /^(-|(connected|refusing|stopped|silent|hanging|replaced)( delisted
 export function* ticksOf({ history, ttl = '0s' }) {
   let now = BEGIN
   for (const [index, period] of history.entries()) {
-    const [, duration, states, event] = /^(\w+): ([^;]+)(?:; (empty|failing|restart))?$/.exec(period)
+    const [, duration, states, event] = /^(\w+): ([^;]+)(?:; (empty|failing|partial|restart))?$/.exec(period)
     const peers = states.split(', ').flatMap(readPeer)
     const listed = event === 'empty' ? [] : [SELF, ...peers.filter((peer) => peer.isListed).map((peer) => peer.node)]
+    const partial = event === 'partial' && { outcome: event, reason: 'truncated' }
     for (let passed = 0; passed < parseDuration(duration); passed += TICK_MS) {
       yield {
         now,
         peers,
         connected: peers.filter(({ state }) => state === 'connected').map(({ node }) => node),
-        observation: event === 'failing' ? failure(now) : response(listed, now, parseDuration(ttl)),
+        observation: event === 'failing' ? failure(now) : { ...response(listed, now, parseDuration(ttl)), ...partial },
         restarts: event === 'restart' && passed === 0,
         isLastPeriod: index === history.length - 1,
       }

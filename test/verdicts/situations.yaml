@@ -8,8 +8,8 @@
 #   hanging     The dial has not ended yet.
 #   replaced    A node with another name runs at its address.
 #   -           It does not exist yet.
-# The source lists the node, and each peer that is not marked `delisted`. After a semicolon, the source can be `empty`
-# or `failing` instead, and an agent can `restart` with its stored state. `minPeers` and `ttl` are unset by default.
+# The source lists the node, and each peer that is not marked `delisted`. After a semicolon, the source can be `empty`,
+# `partial` or `failing`, or an agent can `restart` with its stored state. `minPeers` and `ttl` are unset by default.
 #
 # `expect` has the verdicts at the end:
 #              ready      fine                        warns (of a peer, in the last period)
@@ -202,6 +202,13 @@
     - '10s: connected, connected, connected, connected'
     - '10s: connected, silent, silent, silent'
     - '30s: connected, silent, silent, silent; empty'
+  expect: { ready: true, fine: false, warns: false }
+
+- name: the small side of a partition gets a response that says that it is partial
+  history:
+    - '10s: connected, connected, connected, connected'
+    - '10s: connected, silent, silent, silent'
+    - '30s: connected, silent delisted, silent delisted, silent delisted; partial'
   expect: { ready: true, fine: false, warns: false }
 
 - name: the small side of a partition gets a response that lacks a connected node too

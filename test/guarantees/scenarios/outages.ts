@@ -41,6 +41,28 @@ export const OUTAGES: readonly Scenario[] = [
   wrongLookups('empty lookups', [1, 2, 3, 4]),
   wrongLookups('partial lookups', [4]),
   {
+    name: 'deploy and restart while the source is suspect',
+    slowIn: true,
+    isTestOnly: true,
+    nodes: [1, 2, 3, 4],
+    async run(cluster, expect) {
+      await expect.fine(1)
+      await cluster.delist(3, 4)
+      await expect.rounds(2)
+      await cluster.list(3, 4)
+      await expect.recovery(() => cluster.start(5))
+      await expect.rounds(2)
+      for (const host of [2, 3, 4]) await cluster.stop(host)
+      await cluster.delist(2, 3, 4)
+      await expect.rounds(2)
+      await cluster.killRollcall()
+      await cluster.startRollcall()
+      await expect.rounds(2)
+      await expect.fine(1)
+      await expect.ready(1)
+    },
+  },
+  {
     name: 'one of two sources fails',
     isTestOnly: true,
     nodes: [1, 2],
