@@ -30,8 +30,14 @@ interface Finding extends Pick<Sighting, 'name' | 'group' | 'reach' | 'isListed'
 }
 
 /** Updates the sightings of the last plan with the current members and unnamed addresses. */
-export function sightingsOf(members: ReadonlyMap<NodeName, Member>, facts: Facts): Sightings {
-  return new Map(Object.keys(facts.topologies).map((topology) => [topology, sightingsIn(topology, members, facts)]))
+export function sightingsOf(
+  members: ReadonlyMap<NodeName, Member>,
+  retired: ReadonlySet<NodeName>,
+  facts: Facts,
+): Sightings {
+  // A sighting that stays `listed` would outlast the plan's memory of the node.
+  const unlist = (each: Sighting): Sighting => (retired.has(each.name) ? { ...each, listing: 'unknown' } : each)
+  return new Map(Object.keys(facts.topologies).map((name) => [name, sightingsIn(name, members, facts).map(unlist)]))
 }
 
 /** The states of a topology's sources in the last plan. */

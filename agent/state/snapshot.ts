@@ -89,7 +89,7 @@ export function snapshotOf(facts: Facts): Snapshot {
   const roster = { peers, unnamed }
   const wanted = expectedMembers(known, facts)
   const views = viewMembers(known, { expected: wanted, connections, facts })
-  const allSightings = sightingsOf(views, facts)
+  const allSightings = sightingsOf(views, retired, facts)
   const members = new Map([...views].filter(([node]) => !retired.has(node)))
   const expected = mapValues(wanted, (nodes) => new Set([...nodes].filter((node) => !retired.has(node))))
   const sightings = mapValues(allSightings, (seen) => seen.filter(({ name }) => !retired.has(name)))
