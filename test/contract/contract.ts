@@ -255,7 +255,7 @@ export function describeContract({ name, start, registry, waits, skip = false }:
       assert.equal(plan.headers.get('rollcall-revision'), (await membersOf('fixed')).revision)
       assert.match(
         await plan.text(),
-        /^formed no\nsource static complete\nconnect app@10\.0\.0\.2 new\npeers app@10\.0\.0\.2\npolicy - yes\nlag 60000\nrevision \w+\nrest \d+ \d+ app@10\.0\.0\.2\nrecheck \d+\nstate \{.+\}\n$/,
+        /^formed no\nsource static complete\nconnect app@10\.0\.0\.2 new\npeers app@10\.0\.0\.2\npolicy - yes\nlag 300000\nrevision \w+\nrest \d+ \d+ app@10\.0\.0\.2\nrecheck \d+\nstate \{.+\}\n$/,
       )
       const refused = await host.fetch('/v1/topologies/fixed/members', { headers: accept })
       assert.deepEqual([refused.status, (await refused.text()).split(' ')[0]], [401, 'unauthenticated'])

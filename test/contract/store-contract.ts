@@ -142,13 +142,15 @@ export function describeStore(options: StoreContractOptions): void {
 
     it('have the last report of their node, dated across instances, and outside the member', async () => {
       const { one, other, now } = await openTwo()
-      const missing = [{ node: 'b@h', code: '<"\\>', unexpected: true }]
-      const report = { version: '1', connected: 1, expected: 2, missing, firstPeer: 'keeper@h' }
+      const missing = [{ node: 'b@h', code: '<"\\>', unexpected: true, pair: ['a@h', 'b@h'] }]
+      const report = { version: '1', connected: 1, expected: 2, missing, firstPeer: 'keeper@h', unsynced: true }
       await one.claim({ node: 'a@h', id: '1', report }, now)
       assert.equal((await other.claim({ node: 'a@h', id: '1', report }, now + 5_000)).isChanged, false)
       assert.deepEqual((await one.look(now + 5_000)).members[0], { node: 'a@h', status: 'up', id: '1' })
       const dated = { ...report, missing: [{ ...missing[0], since: now }], since: now, at: now + 5_000 }
-      assert.deepEqual(await one.reportOf('a@h'), dated)
+      assert.deepEqual(await one.reportOf('a@h'), { ...dated, sentAt: dated.at })
+      await one.claim({ node: 'a@h', id: '1', report: { ...report, version: 'late', sentAt: now } }, now + 6_000)
+      assert.equal((await one.reportOf('a@h')).version, '1')
     })
 
     it('are all stored when many nodes write at once through two instances', async () => {
