@@ -97,6 +97,18 @@ for (const register of [true, false]) {
       assert.deepEqual(sent, register ? ['PUT', 'PUT'] : ['POST', 'POST', 'POST', 'POST'])
     })
 
+    it('dates each report, so that the function can recognize a late one', async (t) => {
+      const clock = createManualClock()
+      const ages = new Set()
+      function intercept({ body }) {
+        const { report } = JSON.parse(body ?? '{}')
+        if (report) ages.add(clock.now() - report.sentAt)
+      }
+      await start({ register, clock, intercept }).runAgent(t)
+      await clock.advance(240_000)
+      assert.deepEqual([...ages], [0])
+    })
+
     it('sends no more in a lasting fault than at rest, and the health still names it', async (t) => {
       const { runAgent, clock, health, refuse, sent } = start({ register })
       refuse(true)

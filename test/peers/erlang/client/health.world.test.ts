@@ -169,8 +169,15 @@ describe("a function's health names each fault, and no rolling deploy", labSuite
   })
 })
 
-describe('a node whose global:sync hangs', labSuite(OTP), () => {
-  it('says so, and is degraded until the sync ends', { skip: missingPrograms('curl') }, async (t) => {
+describe("a client's report", labSuite(OTP), () => {
+  it('has the time at which it is sent', async (t) => {
+    const [peer] = await (await openLab(t, OTP, { listed: [1] })).cluster([1])
+    const body = 'iolist_to_binary(rollcall_text:registration("1", true, rollcall_client:take_health_report()))'
+    await until('the first report', async () => (await peer.evaluate(body)).includes('report'))
+    assert.match(await peer.evaluate(body), /sentAt\\":\d{13},/)
+  })
+
+  it('makes the node degraded while its global:sync hangs', { skip: missingPrograms('curl') }, async (t) => {
     const lab = await openLab(t, OTP, { listed: [1, 2] })
     const [member] = await lab.cluster([1])
     await member.evaluate(HOLD_LOCK)
