@@ -17,6 +17,15 @@ export interface Dialable {
   readonly names?: NameRule | undefined
 }
 
+/** The leading bits that the addresses of a range share, and how many bits each address has. */
+interface AddressRange {
+  readonly prefix: string
+  readonly width: number
+}
+
+// Each plan checks every member against every entry of `hosts`, so an entry is parsed only once.
+const ranges = new Map<string, AddressRange | undefined>()
+
 /** Why a node may not be dialled; undefined if it may. A listed address is dialled instead of the host in the name, so both must be allowed. */
 export function whyNotDialable(
   { node, address }: { node: NodeName; address?: Member['address'] },
@@ -25,8 +34,17 @@ export function whyNotDialable(
   if (names === 'erlang' && !isErlangName(node)) return 'not an Erlang node name: it has a port or a special character'
   if (names === 'shell-safe' && !isShellSafe(node)) return 'unsafe as a program argument'
   if (allow?.some((pattern) => matches(pattern, node)) === false) return 'outside allow'
-  const isInside = (host: string) => !hosts || hosts.some((entry) => includes(entry, host))
-  return isInside(hostOf(node)) && (!address || isInside(address.host)) ? undefined : 'outside hosts'
+  return hostOutside({ node, address }, hosts) === undefined ? undefined : 'outside hosts'
+}
+
+/** The host in a node's name, or else in its address, that `hosts` does not allow. Undefined if there is none. */
+export function hostOutside(
+  { node, address }: { node: NodeName; address?: Member['address'] },
+  hosts: Dialable['hosts'],
+): string | undefined {
+  if (hosts === undefined) return undefined
+  if (!allows(hosts, hostOf(node))) return hostOf(node)
+  return address && !allows(hosts, address.host) ? address.host : undefined
 }
 
 /**
@@ -62,13 +80,27 @@ export function isHostEntry(entry: string): boolean {
   return entry === address || (/^\d+$/.test(length) && Number(length) <= bits.length)
 }
 
-function includes(entry: string, host: string): boolean {
-  const [address = '', length = 128] = entry.split('/')
-  const [block, bits] = [bitsOf(address), bitsOf(host)]
-  // A host name never matches a CIDR range: whoever controls its DNS record chooses its address.
-  if (block ?? bits) {
-    return block?.length === bits?.length && bits?.startsWith(block?.slice(0, Number(length)) ?? '') === true
+function allows(hosts: readonly string[], host: string): boolean {
+  const bits = bitsOf(host)
+  return hosts.some((entry) => {
+    const range = rangeOf(entry)
+    // A host name never matches a CIDR range: whoever controls its DNS record chooses its address.
+    if (range === undefined) return bits === undefined && matchesName(entry, host)
+    return bits?.length === range.width && bits.startsWith(range.prefix)
+  })
+}
+
+/** Undefined for a host name. */
+function rangeOf(entry: string): AddressRange | undefined {
+  if (!ranges.has(entry)) {
+    const [address = '', length = 128] = entry.split('/')
+    const bits = bitsOf(address)
+    ranges.set(entry, bits === undefined ? undefined : { prefix: bits.slice(0, Number(length)), width: bits.length })
   }
+  return ranges.get(entry)
+}
+
+function matchesName(entry: string, host: string): boolean {
   const [labels, patterns] = [host, entry].map((name) => name.toLowerCase().split('.')) as [string[], string[]]
   return labels.length === patterns.length && patterns.every((pattern, index) => matches(pattern, labels[index] ?? ''))
 }
