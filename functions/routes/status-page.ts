@@ -9,6 +9,7 @@ import { searchField } from '../../runtime/page/search.ts'
 import { describeVerdict, drawHealth } from './health-section.ts'
 import { listMembers } from './member-list.ts'
 
+const WANTED_TOKEN = html`Enter a read-only token: the second one that <code>rollcall init</code> printed, or a new one from <code>rollcall token --verbs read</code>. The nodes' token can change the cluster, so keep it out of browsers.`
 const NO_HEALTH = html`<p class="verdict wait">The health could not be read. See the function's log.</p>`
 
 /**
@@ -24,7 +25,8 @@ export const statusPage: ExportedRoute = async (caches, { request, authorization
   const response = await get('/v1/topologies')
   const document = (await response.json()) as { topologies: { topology: string }[]; detail: string }
   if (!response.ok) {
-    const form = response.status === 401 && tokenForm(authorization && document.detail)
+    const isRefused = response.status === 401 || response.status === 403
+    const form = isRefused && tokenForm(WANTED_TOKEN, authorization && document.detail)
     return reply(response.status, form || describeProblem('rollcall', document))
   }
   let isDegraded = false

@@ -40,12 +40,16 @@ export function renderPage({ title, content, links }: PageContent): string {
 </html>`)
 }
 
-/** Asks for a token. The script of the page sends it, and forgets it with the page. `refusal` says why an earlier one was refused. */
-export function tokenForm(refusal: string | undefined): Html {
+/**
+ * Asks for the token that `wanted` describes. The script of the page sends it, and keeps it in the tab's session
+ * storage. `refusal` says why an earlier one was refused.
+ */
+export function tokenForm(wanted: Html, refusal: string | undefined): Html {
   return html`<form id="token"><h1>This page needs a token</h1>
+<p>${wanted}</p>
 ${refusal !== undefined && html`<p class="bad" role="alert">${refusal}</p>`}
 <label for="secret">Token</label>
 <input id="secret" type="password" autocomplete="off" required>
 <button>Show the status</button>
-<p class="soft">The token stays in the memory of this page. Reload the page to forget it.</p></form>`
+<p class="soft">This tab keeps the token until you close it.</p></form>`
 }

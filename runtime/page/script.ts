@@ -3,8 +3,9 @@ export const SCRIPT = `const EVERY_MS = 5000
 const TYPING_MS = 150
 const TIMEOUT_MS = 15000
 const [live, pause] = ['live', 'pause'].map((id) => document.getElementById(id))
-// Only this variable has the token, so it is gone when the page is.
-let token
+// One origin can have several functions, each below its own path.
+const TOKEN_KEY = 'rollcall token ' + location.pathname
+let token = withStorage((storage) => storage.getItem(TOKEN_KEY)) ?? undefined
 let tokenHeader = 'Authorization'
 let timer
 let seenAt = new Date()
@@ -32,6 +33,8 @@ async function refresh() {
     }
     // A wrong token must not be sent again and again.
     mayRepeat = response.status !== 401 && response.status !== 403
+    if (!mayRepeat) withStorage((storage) => storage.removeItem(TOKEN_KEY))
+    else if (response.ok && token !== undefined) withStorage((storage) => storage.setItem(TOKEN_KEY, token))
     const parts = text.startsWith('[') ? JSON.parse(text) : [text]
     const source = parts.map((part) => (typeof part === 'string' ? part : last.source.slice(...part))).join('')
     const next = new DOMParser().parseFromString(source, 'text/html')
@@ -48,6 +51,15 @@ async function refresh() {
   }
   pause.hidden = !mayRepeat
   if (mayRepeat && !isPaused() && !document.hidden) timer = setTimeout(refresh, EVERY_MS)
+}
+
+/** Uses the storage of this tab. If the browser's settings block that, the token lasts until the page is reloaded. */
+function withStorage(use) {
+  try {
+    return use(sessionStorage)
+  } catch (error) {
+    if (!(error instanceof DOMException)) throw error
+  }
 }
 
 /** Stops refreshing, and discards any response in flight. */
@@ -126,7 +138,7 @@ document.addEventListener('input', ({ target }) => {
 })
 document.addEventListener('submit', (event) => {
   event.preventDefault()
-  token = document.getElementById('secret').value
+  token = document.getElementById('secret').value.trim()
   void refresh()
 })
 adapt(document)
@@ -134,5 +146,7 @@ if (document.getElementById('token') === null) {
   pause.hidden = false
   show('Live')
   timer = setTimeout(refresh, EVERY_MS)
+} else if (token !== undefined) {
+  void refresh()
 }
 `

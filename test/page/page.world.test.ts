@@ -227,28 +227,53 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     await page.waitForFunction('document.getElementById("live").innerText === "Live"')
   })
 
-  for (const [host, show] of Object.entries({
-    'an agent on another machine': () => showAgent(viewOf({ count: 3 }), outward),
-    'a function with auth': () => showFunction(WITH_AUTH),
-  })) {
-    it(`of ${host} asks for a token, and keeps it in its memory only`, { skip: outward === undefined }, async (t) => {
-      const page = await open(t, await show(), { expected: /status of 401/ })
+  for (const [host, show, wanted] of [
+    ['an agent on another machine', () => showAgent(viewOf({ count: 3 }), outward), /agent\.token/],
+    ['a function with auth', () => showFunction(WITH_AUTH), /read-only token/],
+  ] as const) {
+    it(`of ${host} says which token it wants, and keeps it for this tab only`, {
+      skip: outward === undefined,
+    }, async (t) => {
+      const url = await show()
+      const page = await open(t, url, { expected: /status of 401/ })
       assert.doesNotMatch(await text(page), /shop@/)
+      assert.match(await text(page), wanted)
       assert.deepEqual(await violations(page), [])
       await page.type('#secret', 'a wrong token')
       await page.keyboard.press('Enter')
       await page.waitForSelector('[role=alert]')
+      assert.equal(await page.evaluate('sessionStorage.length'), 0)
       await page.evaluate('document.getElementById("secret").value = ""')
-      await page.type('#secret', TOKEN)
+      await page.type('#secret', ` ${TOKEN} `)
       await page.keyboard.press('Enter')
       await shows(page, 'shop@10.0.0.10')
       const kept =
-        'JSON.stringify([location.href, document.cookie, { ...localStorage }, { ...sessionStorage }, document.documentElement.outerHTML])'
+        'JSON.stringify([location.href, document.cookie, { ...localStorage }, document.documentElement.outerHTML])'
       assert.ok(!((await page.evaluate(kept)) as string).includes(TOKEN))
       await page.reload()
-      assert.doesNotMatch(await text(page), /shop@/)
+      await shows(page, 'shop@10.0.0.10')
+      const otherTab = await open(t, url, { expected: /status of 401/ })
+      assert.deepEqual(await otherTab.evaluate('[sessionStorage.length, document.forms[0].id]'), [0, 'token'])
     })
   }
+
+  it('of a function forgets a token that is refused later, and asks for another', async (t) => {
+    const apps = [['read'], ['plan']].map((verbs) => {
+      const config = parseConfig({ ...WITH_AUTH, auth: [{ ...WITH_AUTH.auth[0], verbs }] }, ORIGIN)
+      return createApp({ ...config, log: createFakeLog() })
+    })
+    const listener = getRequestListener((request) => apps[0].fetch(request), { overrideGlobalObjects: false })
+    const untilTheEnd = { after: (stop) => servers.push(stop) }
+    const { url } = await serveLoopback(untilTheEnd, (request, response) => void listener(request, response))
+    const page = await open(t, url, { expected: /status of 40[13]/ })
+    await page.type('#secret', TOKEN)
+    await page.keyboard.press('Enter')
+    await shows(page, 'shop@10.0.0.10')
+    apps.shift()
+    await page.reload()
+    await shows(page, 'lacks the read scope')
+    assert.deepEqual(await page.evaluate('[sessionStorage.length, document.forms[0].id]'), [0, 'token'])
+  })
 
   it('of a function works below a base path, and behind a proxy that replaces Authorization', async (t) => {
     const { topologies, auth } = parseConfig(WITH_AUTH, ORIGIN)

@@ -60,7 +60,7 @@ export async function servePage(
     return pageResponse(403, 'rollcall', advice)
   }
   const refusal = reader === 'wrong-token' ? 'This token does not match agent.token.' : undefined
-  return pageResponse(401, 'rollcall', tokenForm(refusal))
+  return pageResponse(401, 'rollcall', tokenForm(html`Enter this agent's <code>agent.token</code>.`, refusal))
 }
 
 function pageResponse(status: number, title: string, content: Html): AgentResponse {
