@@ -42,8 +42,8 @@ export function validateFunction(
   buildApp({ ...host, stores: { [store]: unopened }, topologies, auth, log: createConsoleLog('silent') })
 }
 
-/** A message for each registry that no token may register with. */
-export function scopeWarnings(config: FunctionConfig, file: string): string[] {
+/** The warnings about the registries of a config, as messages. */
+export function registryMessages(config: FunctionConfig, file: string): string[] {
   const warn = createWarn(() => file)
   return registryWarnings(config, warn).map(({ message }) => message)
 }

@@ -15,7 +15,7 @@ import {
   type RawConfig,
   validateFunction,
   functionPart,
-  scopeWarnings,
+  registryMessages,
   variablesOf,
 } from './function-config.ts'
 
@@ -144,7 +144,11 @@ function deploymentOf(raw: RawConfig, parsed: FunctionConfig, file: string): Dep
   }
   const parsedSources = Object.values(parsed.topologies).flatMap((topology) => topology.sources)
   const sources = sourcesOf(raw)
-  const warnings = [...checkSources(sources, file), ...literalSecretWarnings(raw, file), ...scopeWarnings(parsed, file)]
+  const warnings = [
+    ...checkSources(sources, file),
+    ...literalSecretWarnings(raw, file),
+    ...registryMessages(parsed, file),
+  ]
   return {
     config,
     variables: variablesOf(config).filter((name) => !OWN_VARIABLE.test(name)),

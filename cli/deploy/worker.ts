@@ -7,7 +7,7 @@ import type { ConfigOrigin } from '../../core/config/text/interpolation.ts'
 import { edgeSources } from '../../functions/hosts/edge-sources.ts'
 import { ownerOf } from '../../functions/hosts/durable-object.ts'
 import { readConfigVariable } from '../../agent/config/from-env.ts'
-import { scopeWarnings, validateFunction, variablesOf } from './function-config.ts'
+import { registryMessages, validateFunction, variablesOf } from './function-config.ts'
 
 /** The parts of a wrangler.toml, or of one environment in it, that decide whether the Worker can run. */
 export interface WorkerSettings {
@@ -67,7 +67,7 @@ export function checkWorker(
     loaders: edgeSources,
     ownerOf: (name, topology) => ownerOf(name, topology, bindings),
   })
-  for (const message of scopeWarnings(config, file)) warn?.(message)
+  for (const message of registryMessages(config, file)) warn?.(message)
   const hasObject = Object.entries(config.topologies).some(([name, topology]) => ownerOf(name, topology, bindings))
   if (hasObject && durable_objects?.code_update_strategy === undefined) warn?.(`${file}: ${DEFERRED_UPDATE}`)
 }

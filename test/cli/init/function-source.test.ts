@@ -127,7 +127,8 @@ describe('init without --source', () => {
       const { config, sources, output } = await init(t, REGISTRY, { host })
       assert.equal(sources[0].registry.store, store)
       assert.deepEqual(config.auth[0].verbs, ['read', 'plan', 'register'])
-      assert.doesNotMatch(output, /Warnings/)
+      assert.equal(config.topologies.web.hosts, undefined)
+      assert.match(output, /^Warnings:\n.*without hosts.*$(?!\n )/m)
     }
   })
 

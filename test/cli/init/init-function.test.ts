@@ -96,16 +96,22 @@ it('the Lambda stack still deploys a literal secret, and warns about it', () => 
   assert.doesNotMatch(warnings.join(), /hunter2/)
 })
 
-it('both deployment checks warn about a registry that no token may register with', () => {
-  const auth = `auth: [{ name: nodes, sha256: ${'a1'.repeat(32)} }]`
-  const configWith = (store) => JSON.stringify(given(`registry: { store: ${store} }`, auth).raw)
-  const warnings = [...readDeployment(configWith('dynamodb, table: leases'), origin).warnings]
-  const worker = {
-    vars: { ROLLCALL_CONFIG: configWith('durable-object') },
-    durable_objects: { bindings: [{ name: 'REGISTRY' }], code_update_strategy: { mode: 'immediate' } },
+it('both deployment checks warn about a registry that no token may register with, or that has no hosts', () => {
+  for (const [verbs, hosts, expected] of [
+    [['read'], ['10.0.0.0/8'], /^.*no token may register.*\n.*no token may register.*$/],
+    [['register'], undefined, /^.*without hosts.*"10\.0\.0\.0\/8".*\n.*without hosts.*$/],
+    [['register'], ['10.0.0.0/8'], /^$/],
+  ]) {
+    const auth = [{ name: 'nodes', sha256: 'a1'.repeat(32), verbs }]
+    const configWith = (registry) => JSON.stringify({ auth, topologies: { web: { sources: [{ registry }], hosts } } })
+    const { warnings = [] } = readDeployment(configWith({ store: 'dynamodb', table: 'leases' }), origin)
+    const worker = {
+      vars: { ROLLCALL_CONFIG: configWith({ store: 'durable-object' }) },
+      durable_objects: { bindings: [{ name: 'REGISTRY' }], code_update_strategy: { mode: 'immediate' } },
+    }
+    checkWorker(worker, origin, (message) => warnings.push(message))
+    assert.match(warnings.join('\n'), expected)
   }
-  checkWorker(worker, origin, (message) => warnings.push(message))
-  assert.match(warnings.join('\n'), /^.*no token may register.*\n.*no token may register.*$/)
 })
 
 it("a function's directory has no files of the scheduled controller", () => {
@@ -138,7 +144,7 @@ describe('the directory for a Worker', () => {
       const durable_objects = { bindings: [{ name: 'REGISTRY' }], code_update_strategy }
       const warnings = []
       checkWorker({ vars, durable_objects }, origin, (message) => warnings.push(message))
-      return warnings
+      return warnings.filter((message) => !message.includes('without hosts'))
     }
     const registry = 'registry: { store: durable-object }'
     assert.match(warningsOf(registry).join(), /"immediate" under \[durable_objects\.code_update_strategy\]/)
