@@ -8,6 +8,7 @@
 // A name at which another node responds is not a running peer. A node whose own name is in the cluster is ready too,
 // because a rollout stops the old node of that name only then.
 import { basenameOf, type NodeName } from '../../core/model/node-name.ts'
+import { isShutOutByHosts } from '../../core/plan/report.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import type { Facts, Sighting } from './facts.ts'
 import type { Roster } from './peers.ts'
@@ -25,6 +26,7 @@ export function isFirstNode(
   if (facts.wasFirst?.has(topology)) return others.filter(keepsRefusing).length < 2
 
   const sources = sourcesOf(topology, facts)
+  if (isShutOutByHosts(facts.self, sources, ownEntry(facts.topologies, topology) ?? {})) return false
   const knowsAllPeers =
     !facts.pendingTopologies?.has(topology) &&
     sources.every(({ outcome, listens }) => outcome === 'complete' || (outcome === 'partial' && listens))

@@ -10,6 +10,7 @@
 // With `minPeers: 0`, the last rule does not apply, and a topology whose sources list no node is formed too.
 import { joinMessages, listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
+import { describeOutsideHosts, findOutside } from '../../core/model/outside-hosts.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import type { PlanTopologyReport } from '../../core/plan/types.ts'
 import type { GroupReport } from './agent-plan.ts'
@@ -53,7 +54,7 @@ export function judgeFormed(topology: string, evidence: Evidence): FormedVerdict
     if (hasEnough && areSound && unlisted.length === 0) return mustJoin ? whyOutnumbered(evidence) : undefined
     const shortage = whyNotFormed(report, { roster, groups: groups ?? [], role: facts.role, minPeers })
     const lastListed = unlisted.length > 0 ? `Listed earlier, and still missing: ${listWithCodes(unlisted)}.` : ''
-    return joinMessages([shortage, lastListed].filter(Boolean))
+    return joinMessages([shortage, lastListed, describeOwnHost(topology, facts)].filter(Boolean))
   }
 
   const reason = whyNot()
@@ -62,6 +63,11 @@ export function judgeFormed(topology: string, evidence: Evidence): FormedVerdict
     // A single group is the topology.
     groups: groups?.length === 1 ? groups.map((group) => ({ ...group, formed: reason === undefined })) : groups,
   }
+}
+
+function describeOwnHost(topology: string, { self: node, role, topologies }: Facts): string {
+  const outside = findOutside([{ node }], ownEntry(topologies, topology)?.hosts)
+  return role.kind === 'node' && outside.length > 0 ? describeOutsideHosts(outside) : ''
 }
 
 /** A peer whose first dial has not ended may refuse too, and readiness would have latched by then. */

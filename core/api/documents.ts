@@ -28,6 +28,8 @@ export const membersDocumentSchema = z.object({
   /** A source is failing, and its last response is used instead. */
   stale: z.boolean(),
   members: z.array(listedMemberSchema),
+  /** The `hosts` of a topology with a registry, while a member is outside them. Do not dial such a member. */
+  hosts: z.optional(z.array(z.string())),
   /**
    * `ageMs`: how long ago the last response was requested, also for a failing source; for a source that has never responded, how long ago it
    * failed. `holdsMs`: how long after that this function may serve the response from its cache. `most`: the maximum number of members in such a

@@ -9,6 +9,7 @@ export type ErrorCode =
   | 'boot_unreachable'
   | 'address_without_node'
   | 'members_skipped'
+  | 'outside_hosts'
   // The agent and its node
   | 'config'
   | 'duration_without_unit'
@@ -16,6 +17,7 @@ export type ErrorCode =
   | 'value_trimmed'
   | 'empty_secret'
   | 'no_register_scope'
+  | 'registry_without_hosts'
   | 'invalid_utf8'
   | 'reserved_name'
   | 'usage'

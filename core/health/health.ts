@@ -6,6 +6,7 @@
 import type { Duplicate } from './claimants.ts'
 import type { Member, Observation } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
+import { findOutside, type OutsideNode } from '../model/outside-hosts.ts'
 import { faultsOf } from './faults.ts'
 import { type Gap, gapsOf, type Reporter } from './gaps.ts'
 import { deployLagMs } from './lag.ts'
@@ -14,6 +15,7 @@ import {
   describeUnknown,
   describeFaults,
   describeHangingSyncs,
+  describeOutside,
   type UnknownCode,
   type HealthReason,
 } from './reasons.ts'
@@ -49,6 +51,8 @@ export interface HealthInput {
   readonly duplicateOf?: ((node: NodeName) => Duplicate | undefined) | undefined
   /** Whether the topology's mesh is partial. A sidecar has its own setting, which its report has. */
   readonly isPartial: boolean
+  /** The topology's `hosts`, if it has any. */
+  readonly hosts?: readonly string[] | undefined
   /** The topology's `minPeers`, if it is set. */
   readonly minPeers?: number | undefined
   /** The polling interval, or the longest TTL of the sources if that is longer. */
@@ -87,7 +91,8 @@ interface ReportSummary extends Pick<StoredReport, 'version' | 'connected' | 'ex
 /** Derives the health of a cluster, in time linear in the number of members. */
 export function deriveHealth(input: HealthInput): Health {
   const { members, reportOf, duplicateOf, hasRegistry = false, now } = input
-  const names = new Set(members.filter(({ status }) => status === 'up').map(({ node }) => node))
+  const up = members.filter(({ status }) => status === 'up')
+  const names = new Set(up.map(({ node }) => node))
   const current = reportersOf(names, input)
   const duplicates = new Set([...names].filter((node) => duplicateOf?.(node)))
   const { lasting = [], recent = [] } = Object.groupBy(duplicates, (node) =>
@@ -98,24 +103,34 @@ export function deriveHealth(input: HealthInput): Health {
   const gaps = allGaps.filter(({ from, to }) => !duplicates.has(from) && !duplicates.has(to))
   const confirmed = gaps.filter(({ isFault }) => isFault)
   const faults = faultsOf(names, current, confirmed)
+  const outside = findOutside(up, input.hosts)
+  // Such a node is a fault only if it runs and has nobody to dial. Any other may have its peers, or be an address that
+  // `hosts` is meant to filter out.
+  const { stranded = [], tolerated = [] } = Object.groupBy(outside, ({ node }) =>
+    current.get(node)?.expected === 0 ? 'stranded' : 'tolerated',
+  )
   const faultReasons = [
+    ...describeOutside(stranded),
     ...describeDuplicates(lasting, true),
     ...describeFaults(faults, confirmed),
     ...describeHangingSyncs(faults.reporters),
   ]
   const faulty = new Set(faultReasons.flatMap(({ nodes }) => nodes))
   const { reporters } = faults
-  const unknown = findUnknown(names, { reporters, gaps, faulty, placed: new Set(faults.sides.flat()), reportOf })
+  const placed = new Set(faults.sides.flat())
+  const unknown = findUnknown(names, { reporters, gaps, faulty, placed, outside, reportOf })
   for (const node of recent) unknown.delete(node)
   const unlisted = findUnlisted(input.unlisted ?? [], { names, reporters: current, hasRegistry })
   const unexplained = new Map(unknown)
   for (const node of unlisted.expected) unexplained.delete(node)
+  for (const { node } of outside) unexplained.delete(node)
+  const remarks = [...describeOutside(tolerated), ...unlisted.reasons]
   const listReasons = names.size === 0 && isScaledToZero(input) ? [] : describeList(names.size, input)
   // The verdict is about the members. A node may be unlisted on purpose, such as a worker that only dials out.
   const isConnected = faultReasons.length + recent.length + listReasons.length + unknown.size === 0
   const unknownReasons = [
     ...describeDuplicates(recent, false),
-    ...unlisted.reasons,
+    ...remarks,
     ...listReasons,
     ...describeUnknown(unexplained),
   ]
@@ -144,7 +159,7 @@ export function deriveHealth(input: HealthInput): Health {
     status: faultReasons.length > 0 ? 'degraded' : reasons.length > 0 ? 'unknown' : 'connected',
     message:
       reasons[0]?.message ??
-      [describeConnected(names.size, isPartial), ...unlisted.reasons.map(({ message }) => message)].join(' '),
+      [describeConnected(names.size, isPartial), ...remarks.map(({ message }) => message)].join(' '),
     reasons,
     mesh: isPartial ? 'partial' : 'full',
     members: members.map(memberHealth),
@@ -184,11 +199,12 @@ interface Findings extends Pick<HealthInput, 'reportOf'> {
   readonly faulty: ReadonlySet<NodeName>
   /** The members on any side of a split, which explains the missing peers that they do not name. */
   readonly placed: ReadonlySet<NodeName>
+  readonly outside: readonly OutsideNode[]
 }
 
 /** Finds the members that have no fault, and are not known to be connected either. */
 function findUnknown(names: ReadonlySet<NodeName>, findings: Findings): Map<NodeName, UnknownCode> {
-  const { reporters, gaps, faulty, placed, reportOf } = findings
+  const { reporters, gaps, faulty, placed, outside, reportOf } = findings
   const unknown = new Map<NodeName, UnknownCode>()
   for (const { from, to } of gaps) {
     if (faulty.has(from) || faulty.has(to)) continue
@@ -204,9 +220,10 @@ function findUnknown(names: ReadonlySet<NodeName>, findings: Findings): Map<Node
   }
   // All nodes lack a member that they have yet to hear of, so they are named only if that member is not.
   if (faulty.size + unknown.size > 0) return unknown
-  for (const [node, { partial, expectsAll }] of reporters) {
-    if (!partial && !expectsAll) unknown.set(node, 'incomplete_report')
-  }
+  const lacking = [...reporters].flatMap(([node, { partial, expectsAll }]) => (partial || expectsAll ? [] : node))
+  // No plan has a node outside `hosts`, so that is the one that they lack.
+  const named = lacking.length > 0 && outside.length > 0 ? outside.map(({ node }) => node) : lacking
+  for (const node of named) unknown.set(node, 'incomplete_report')
   return unknown
 }
 

@@ -2,6 +2,7 @@
 import { DUPLICATE_ADVICE } from './claimants.ts'
 import { listNames } from '../common/excerpt.ts'
 import type { NodeName } from '../model/node-name.ts'
+import { describeOutsideHosts, type OutsideNode } from '../model/outside-hosts.ts'
 import type { Faults } from './faults.ts'
 import { CONFIRM_MS, type Gap, type Reporter } from './gaps.ts'
 import { describeUnsynced } from './unsynced.ts'
@@ -15,6 +16,7 @@ export interface HealthReason {
     | 'pair_apart'
     | 'not_joined'
     | 'not_listed'
+    | 'outside_hosts'
     | 'no_members'
     | 'too_few_members'
     | 'incomplete_list'
@@ -112,6 +114,12 @@ export function describeDuplicates(nodes: readonly NodeName[], isLasting: boolea
   const fact = `More than one running node is named ${listNames(nodes)}`
   const deploy = isLasting ? '' : ', which a deploy can explain for a minute'
   return [{ code: 'duplicate_name', message: `${fact}${deploy}. ${DUPLICATE_ADVICE}`, nodes }]
+}
+
+/** Describes the members that the topology's `hosts` do not allow. */
+export function describeOutside(outside: readonly OutsideNode[]): HealthReason[] {
+  if (outside.length === 0) return []
+  return [{ code: 'outside_hosts', message: describeOutsideHosts(outside), nodes: outside.map(({ node }) => node) }]
 }
 
 /** Describes the nodes whose sync still hangs, although they have gained no peer since they first said so. */

@@ -17,6 +17,12 @@ export interface Dialable {
   readonly names?: NameRule | undefined
 }
 
+/** A node, and the address that is dialled instead of the host in its name. */
+export interface DialTarget {
+  readonly node: NodeName
+  readonly address?: Member['address']
+}
+
 /** The leading bits that the addresses of a range share, and how many bits each address has. */
 interface AddressRange {
   readonly prefix: string
@@ -27,10 +33,7 @@ interface AddressRange {
 const ranges = new Map<string, AddressRange | undefined>()
 
 /** Why a node may not be dialled; undefined if it may. A listed address is dialled instead of the host in the name, so both must be allowed. */
-export function whyNotDialable(
-  { node, address }: { node: NodeName; address?: Member['address'] },
-  { hosts, allow, names }: Dialable,
-): string | undefined {
+export function whyNotDialable({ node, address }: DialTarget, { hosts, allow, names }: Dialable): string | undefined {
   if (names === 'erlang' && !isErlangName(node)) return 'not an Erlang node name: it has a port or a special character'
   if (names === 'shell-safe' && !isShellSafe(node)) return 'unsafe as a program argument'
   if (allow?.some((pattern) => matches(pattern, node)) === false) return 'outside allow'
@@ -38,10 +41,7 @@ export function whyNotDialable(
 }
 
 /** The host in a node's name, or else in its address, that `hosts` does not allow. Undefined if there is none. */
-export function hostOutside(
-  { node, address }: { node: NodeName; address?: Member['address'] },
-  hosts: Dialable['hosts'],
-): string | undefined {
+export function hostOutside({ node, address }: DialTarget, hosts: Dialable['hosts']): string | undefined {
   if (hosts === undefined) return undefined
   if (!allows(hosts, hostOf(node))) return hostOf(node)
   return address && !allows(hosts, address.host) ? address.host : undefined

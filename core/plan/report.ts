@@ -2,13 +2,16 @@
 import { listNames } from '../common/excerpt.ts'
 import type { UnlinkedReview } from './unlinked.ts'
 import type { Plan, PlanContext, PlanInput, PlanTopologyReport, SourceReport } from './types.ts'
+import { type Dialable, hostOutside } from '../model/allowlist.ts'
+import type { NodeName } from '../model/node-name.ts'
 import { noticesOf } from '../model/notice.ts'
 import { graceOf } from '../model/policy.ts'
 import type { Evaluation, NodeStatus } from './node-status.ts'
 import { isTrusted, type SourceState, type TopologyState, update } from './state.ts'
 
 /** Whether every source has responded, and enough members are connected. */
-export function isFormed({ state, policy }: Evaluation, review: UnlinkedReview, { isController }: PlanInput): boolean {
+export function isFormed(evaluation: Evaluation, review: UnlinkedReview, { self, isController }: PlanInput): boolean {
+  const { state, policy, dialable } = evaluation
   // In a cluster of three, a node has two peers but a controller sees three. `minPeers` means the same for both.
   const connected = review.connected - (isController ? 1 : 0)
   const unconnected = review.unlinked.filter(({ wanted }) => wanted).length
@@ -18,13 +21,23 @@ export function isFormed({ state, policy }: Evaluation, review: UnlinkedReview, 
   const hasExpiredSource = Object.values(state.sources).some(({ outcome, error, answeredClock = 0 }) =>
     outcome === 'failed' ? state.clock - answeredClock >= policy.stale : error !== undefined,
   )
-  const hasNoPeers = connected === 0 && unconnected === 0
+  const isShutOut = !isController && isShutOutByHosts(self, Object.values(state.sources), dialable)
+  const hasNoPeers = connected === 0 && unconnected === 0 && !isShutOut
   const isAlone = policy.minPeers === undefined && hasNoPeers && (state.formed || !hasExpiredSource)
   // A source that never responded may list other nodes. So without a connected peer, its failure does not mean that this node is alone.
   const hasResponses = Object.values(state.sources).every(
     ({ outcome, answeredAt }) => answeredAt !== undefined || (outcome === 'failed' && hasEnoughPeers),
   )
   return hasResponses && (hasEnoughPeers || isAlone)
+}
+
+/**
+ * Whether `hosts` may be the reason why a node has no peer: a discovery function says that the node is outside its
+ * `hosts`, or the node is outside its own, and has skipped other nodes.
+ */
+export function isShutOutByHosts(self: NodeName, sources: readonly SourceState[], { hosts }: Dialable): boolean {
+  if (sources.some(({ notices }) => notices?.some(({ code }) => code === 'outside_hosts'))) return true
+  return sources.some(({ skipped }) => skipped) && hostOutside({ node: self }, hosts) !== undefined
 }
 
 /** Emits an event for each condition that begins to hold. */

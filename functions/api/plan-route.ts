@@ -1,6 +1,7 @@
 // `POST plan`: runs the core's plan for one node, on the cached responses of the sources.
 import type { AuthEntry } from '../../core/config/config.ts'
 import { withSentAt } from '../../core/health/report.ts'
+import { hostOutside } from '../../core/model/allowlist.ts'
 import { type Member, memberNamed } from '../../core/model/member.ts'
 import { isErlangName, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
 import { droppedNodes } from '../../core/plan/dropped.ts'
@@ -83,8 +84,13 @@ export function createPlanRoute(parts: PlanParts): (c: RequestContext, authorize
     const { topology, config, sources } = cache
     // Scripts and the Erlang client read the text, and older copies of the cron script put its names into Elixir code.
     const names = wantsText(c) ? (isErlangName(self) ? 'erlang' : 'shell-safe') : undefined
+    const listed = memberNamed(cache.snapshot()?.members ?? [], self)
+    const outside = hostOutside(listed ?? { node: self }, config.hosts)
+    // No node dials one outside `hosts`, so it must not take itself for the first. Every client obeys `minPeers`.
+    const policy = outside === undefined ? config.policy : { ...config.policy, minPeers: config.policy.minPeers || 1 }
     const input: PlanTopology = {
       ...config,
+      policy,
       names,
       sources: sources.map(({ id }) => id),
       observations: cache.observations(),
@@ -114,7 +120,9 @@ export function createPlanRoute(parts: PlanParts): (c: RequestContext, authorize
     const peers = oldestFirst(made.peers(), cache)
     const fallback = {
       peers,
-      policy: config.policy,
+      policy,
+      // An unlisted node with peers may be one that only dials out.
+      outside: listed !== undefined || peers.length === 0 ? outside : undefined,
       outlook: made.outlook(),
       delisted: delistedOf([self, ...peers], cache),
       dropped: droppedOf(peers, made.plan, connected),

@@ -61,6 +61,8 @@ export interface SourceEntry {
 export interface MergedMembers {
   readonly members: readonly Member[]
   readonly digest: bigint
+  /** The digest of those that are outside `hosts`. */
+  readonly outsideDigest?: bigint
 }
 
 /** The options of {@link createSnapshot}. */
@@ -71,6 +73,7 @@ export interface SnapshotParts extends MergedMembers {
   at: number
   /** Whether a source is failing, so that its members come from an older response. */
   stale: boolean
+  hosts?: readonly string[] | undefined
 }
 
 // Compress from the third request on. A change in a large cluster wakes all its agents at once, but while nodes register one by one, almost
@@ -85,8 +88,10 @@ const UTF8 = new TextEncoder()
 
 /** Creates the snapshot that all callers share until the next response of a source. */
 export function createSnapshot(parts: SnapshotParts): MembersSnapshot {
-  const { topology, sources, members, digest, at, stale } = parts
-  const revision = revisionWith(digest, sources)
+  const { topology, sources, members, digest, outsideDigest = 0n, at, stale } = parts
+  // Callers get `hosts` only while they matter. An edit that allows a member must then change the revision.
+  const hosts = outsideDigest === 0n ? undefined : parts.hosts
+  const revision = revisionWith(digest + outsideDigest, sources)
   const outcome = outcomeOf(sources)
   // The members are long, so they become text only once, and only if a caller wants them. The ages change, so the head is written at most
   // once per millisecond.
@@ -105,6 +110,7 @@ export function createSnapshot(parts: SnapshotParts): MembersSnapshot {
       outcome,
       ageMs: ageOf(at),
       stale,
+      ...(hosts && { hosts: [...hosts] }),
       sources: sources.map(({ at: queriedAt, ...entry }) => ({ ...entry, ageMs: ageOf(queriedAt) })),
     }
     return JSON.stringify(head).slice(0, -1)

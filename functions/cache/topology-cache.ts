@@ -1,6 +1,7 @@
 // The cache of one topology. It merges the caches of its sources (cached-source.ts) into one snapshot (snapshot.ts) for `GET members`, and hands
 // their observations to `plan()`. A failing source keeps its last members until they are older than `stale`.
 import type { TopologyConfig } from '../../core/config/config.ts'
+import { hostOutside } from '../../core/model/allowlist.ts'
 import { type Member, memberNamed, mergeMembers, type Observation, withMember } from '../../core/model/member.ts'
 import { noticesOf } from '../../core/model/notice.ts'
 import { digestOf } from '../../core/api/revision.ts'
@@ -55,6 +56,8 @@ export function createTopologyCache(
 ): TopologyCache {
   const { topology, config, freshWaitMs = FRESH_WAIT_MS } = options
   const { now } = options.context
+  // With a registry, a token is enough to list a node, so agents need to know which ones they may dial.
+  const hosts = config.sources.some(({ kind }) => kind === 'registry') ? config.hosts : undefined
   let merged: MergedMembers | undefined
   let built: MembersSnapshot | undefined
   // When both expire, unless a source responds first: the last response of a failing source counts only for `stale`.
@@ -75,11 +78,15 @@ export function createTopologyCache(
     until = Math.min(...staleResponses.map(({ at }) => at + config.policy.stale + 1))
     const known = responses()
     if (sources.length > 0 && known.length === 0) return undefined
-    merged ??= merge(known.map(({ members }) => members))
+    merged ??= merge(
+      known.map(({ members }) => members),
+      hosts,
+    )
     return createSnapshot({
       topology,
       sources: sources.map((source) => report(source, now(), config.intervalMs)),
       ...merged,
+      hosts,
       at: Math.min(now(), ...known.map(({ at }) => at)),
       stale: staleResponses.length > 0,
     })
@@ -112,7 +119,7 @@ export function createTopologyCache(
       sources.find((source) => source.id === id)?.put(written)
       const named = responses().flatMap(({ members }) => memberNamed(members, written.member.node) ?? [])
       const [member] = mergeMembers([named])
-      changed(merged && member && now() < until ? replaced(merged, member) : undefined)
+      changed(merged && member && now() < until ? replaced(merged, member, hosts) : undefined)
     },
     onAnswer: (listener) => void listeners.push(listener),
   }
@@ -126,18 +133,24 @@ function observationOf(source: CachedSource): Observation | undefined {
   return { ...last, ...(stale && { members: [...stale] }), ...(updates.length > 0 && { updates }) }
 }
 
-function merge(lists: readonly (readonly Member[])[]): MergedMembers {
+function merge(lists: readonly (readonly Member[])[], hosts: TopologyConfig['hosts']): MergedMembers {
   const members = mergeMembers(lists)
-  return { members, digest: digestOf(members) }
+  return { members, digest: digestOf(members), outsideDigest: outsideDigestOf(members, hosts) }
 }
 
 /** Replaces one member, or adds it, at the cost of that member. */
-function replaced({ members, digest }: MergedMembers, member: Member): MergedMembers {
-  const before = memberNamed(members, member.node)
+function replaced(merged: MergedMembers, member: Member, hosts: TopologyConfig['hosts']): MergedMembers {
+  const { members, digest, outsideDigest = 0n } = merged
+  const before = [memberNamed(members, member.node) ?? []].flat()
   return {
     members: withMember(members, member),
-    digest: digest + digestOf([member]) - digestOf(before === undefined ? [] : [before]),
+    digest: digest + digestOf([member]) - digestOf(before),
+    outsideDigest: outsideDigest + outsideDigestOf([member], hosts) - outsideDigestOf(before, hosts),
   }
+}
+
+function outsideDigestOf(members: readonly Member[], hosts: TopologyConfig['hosts']): bigint {
+  return digestOf(members.filter((member) => hostOutside(member, hosts) !== undefined))
 }
 
 /** The error of a source whose first query is still running. */

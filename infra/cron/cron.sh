@@ -73,6 +73,12 @@ if grep '^source [^ ]* failed' plan.txt; then
   exit 1
 fi
 
+outside=$(sed -n 's/^outside //p' plan.txt)
+if [ -n "$outside" ]; then
+  echo "$SELF is outside the topology's hosts. In the function's config, add this line under hosts: - \"$outside\""
+  if grep -qx peers plan.txt; then exit 1; fi
+fi
+
 if grep -qE '^(connect|leave|formed no)' plan.txt; then connected=$(peers); fi
 wanted=$(sed -n 's/^peers //p' plan.txt)
 

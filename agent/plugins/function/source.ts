@@ -18,6 +18,7 @@ import type { Source, SourceContext } from '../../../sources/source.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { jitter, spread } from '../../../core/common/backoff.ts'
 import { readTokenFile } from '../../../runtime/value-file.ts'
+import { createHostsFilter } from './hosts.ts'
 import { createLeaseKeeper, type LeaseKeeper, ONCE, withPreflight } from './lease.ts'
 import { createReporter, type Reporter } from './reporter.ts'
 import { type IncarnationContext, leaveEarlierLease, singleRunId, withOwnLeave } from './single-run.ts'
@@ -59,12 +60,17 @@ export function createFunctionSource({
   clock = systemClock,
   newId = () => crypto.randomUUID(),
 }: FunctionSeams = {}): FunctionSource {
-  const read = createReader()
+  const observe = createReader()
+  const applyHosts = createHostsFilter()
   let client: Client | undefined
   let lease: LeaseKeeper | undefined
   let reporter: Reporter | undefined
   let id: string | undefined
   let singleId = ONCE
+
+  function read(listing: Listing, context: SourceContext): Observation {
+    return applyHosts(observe(listing, context.source), listing, context)
+  }
 
   function clientOptions(
     { url, topology = '', token, tokenFile, timeout }: FunctionOptions,
@@ -114,14 +120,14 @@ export function createFunctionSource({
     options: functionOptionsSchema,
 
     async look(options, context: IncarnationContext) {
-      const { signal, source, self, listenOnly, incarnation } = context
+      const { signal, self, listenOnly, incarnation } = context
       const client = clientOf(options, context)
       const keeper = leaseOf(options, context)
       const reporting = reporterOf(options, context)
       if (keeper !== undefined && self !== undefined && id === undefined)
         singleId = await singleRunId(incarnation, { client, node: self, signal })
       const registered = await keeper?.announce(signal, { members: true })
-      const observation = read(registered ?? (await client.members({ signal })), source)
+      const observation = read(registered ?? (await client.members({ signal })), context)
       // An agent with `watch: false` has no other occasion.
       if (keeper === undefined || keeper.isRefused()) await reporting?.sendIfDue(signal)
       if (keeper !== undefined && self !== undefined && registered === undefined)
@@ -170,7 +176,7 @@ interface FunctionWatch {
   reporter: Reporter | undefined
   context: SourceContext
   clock: Clock
-  read: (listing: Listing, source: string) => Observation
+  read: (listing: Listing, context: SourceContext) => Observation
 }
 
 async function* follow({ client, lease, reporter, context, clock, read }: FunctionWatch): AsyncGenerator<Observation> {
@@ -233,7 +239,7 @@ async function* follow({ client, lease, reporter, context, clock, read }: Functi
       responses++
       if (declines < MAX_DECLINES) declines = listing.waits ? 0 : declines + 1
       lease?.checkHolder(listing)
-      const observation = read(listing, source)
+      const observation = read(listing, context)
       const hasChanged = listing.revision !== revision
       revision = listing.revision
       if (hasChanged) needsFastPoll(observation)

@@ -12,6 +12,8 @@
     min_peers = none :: non_neg_integer() | none | unknown,
     reconnect = false :: boolean(),
     was_formed = false :: boolean(),
+    %% Whether this node is outside the topology's `hosts'.
+    is_outside = false :: boolean(),
     %% The distinct outcomes of the sources.
     outcomes = [] :: [binary()],
     %% The connections that the plan has judged.
@@ -31,7 +33,8 @@ new(Connected) ->
 update(#{formed := Formed, sources := Sources, state := State} = Plan, Judged, Connected, Before) ->
     Outcomes = lists:usort(maps:values(Sources)),
     Read = read(Plan, Connected, Before),
-    Peers = Read#peers{was_formed = Formed, outcomes = Outcomes, judged = Judged},
+    IsOutside = is_map_key(outside, Plan),
+    Peers = Read#peers{was_formed = Formed, is_outside = IsOutside, outcomes = Outcomes, judged = Judged},
     case Outcomes of
         [<<"failed">>] -> remember_names(unknown(Before#peers.remembered, State), Peers);
         _ -> Peers
@@ -135,6 +138,8 @@ is_last(_, _, _) ->
 %% start together cannot each find the other stopped. New nodes that share a wrong cookie connect to each other, so a
 %% group must also outnumber the running nodes that it cannot connect.
 -spec check_join([node()], peers(), absences()) -> joined | {unjoined, iodata()}.
+check_join([], #peers{is_outside = true, listed = []}, _) ->
+    {unjoined, "it is outside the topology's hosts"};
 check_join(Connected, #peers{min_peers = MinPeers}, _) when is_integer(MinPeers), length(Connected) < MinPeers ->
     {unjoined, io_lib:format("minPeers is ~b, and it is connected to ~b", [MinPeers, length(Connected)])};
 check_join([], #peers{listed = Listed}, Absences) ->

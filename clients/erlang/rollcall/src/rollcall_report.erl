@@ -6,7 +6,7 @@
 -export_type([report/0]).
 -include_lib("kernel/include/logger.hrl").
 
--type subject() :: plan | register | wait | {dial | evict | duplicate | sync, node()}.
+-type subject() :: plan | register | wait | {dial | evict | duplicate | outside | sync, node()}.
 -type level() :: info | notice | warning.
 -record(report, {
     errors = #{} :: #{subject() => {Code :: atom() | binary(), Message :: binary(), At :: integer(), level()}},
@@ -135,9 +135,9 @@ evicted({Node, _}, {error, Code, _} = Error, Report) ->
     rollcall_events:emit([disconnect_node, error], #{}, #{node => Node, reason => Code}),
     failed({evict, Node}, Error, warning, Report).
 
-%% Logs what has changed about the function's sources since the last plan.
+%% Logs what has changed about the function's sources and its `hosts' since the last plan.
 -spec planned(map(), report()) -> report().
-planned(#{sources := Sources, failures := Codes, skipped := Skipped}, #report{failures = Before} = Report) ->
+planned(#{sources := Sources, failures := Codes, skipped := Skipped} = Plan, #report{failures = Before} = Report) ->
     [log_skipped(Skipped) || Skipped > 0, Skipped =/= Report#report.skipped],
     %% A function that has just started may still wait for its first lookup.
     Failures = maps:filter(fun(_, Code) -> Code =/= <<"no_answer_yet">> end, Codes),
@@ -145,7 +145,15 @@ planned(#{sources := Sources, failures := Codes, skipped := Skipped}, #report{fa
     Recovered = [Id || {Id, Outcome} <- maps:to_list(Sources), Outcome =/= <<"failed">>, is_map_key(Id, Before)],
     [?LOG_NOTICE("rollcall: the function's ~ts source responds again", [Id]) || Id <- Recovered],
     Failing = maps:with(maps:keys(Sources) -- Recovered, maps:merge(Before, Failures)),
-    Report#report{failures = Failing, skipped = Skipped}.
+    check_host(Plan, Report#report{failures = Failing, skipped = Skipped}).
+
+%% The function names the host only if it is fit for its config.
+check_host(#{outside := Hosts}, Report) ->
+    Fact = io_lib:format("This node, ~ts, is outside the topology's hosts, and will not be dialled.", [node()]),
+    Advice = [[" In the function's config, add this line under hosts: - \"", Host, $"] || Host <- Hosts],
+    failed({outside, node()}, {error, outside_hosts, [Fact | Advice]}, warning, Report);
+check_host(_, Report) ->
+    succeeded({outside, node()}, Report).
 
 log_skipped(Count) ->
     ?LOG_WARNING(

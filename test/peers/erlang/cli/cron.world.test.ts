@@ -28,8 +28,8 @@ describe('infra/cron/cron.sh', {
   // This limits the sum of all tests. Each `rpc` boots a VM, which takes ten times as long beside the other test files.
   timeout: 1_200_000,
 }, () => {
-  async function serveSource(port: number, source: object, policy: object = FAST_REMOVAL) {
-    const topologies = { web: { interval: '100ms', sources: [source], policy } }
+  async function serveSource(port: number, source: object, policy: object = FAST_REMOVAL, hosts?: string[]) {
+    const topologies = { web: { interval: '100ms', sources: [source], policy, hosts } }
     return await serve({ config: parseConfig({ topologies }, { file: 'test', env: {} }), log: createMemoryLog(), port })
   }
 
@@ -130,6 +130,13 @@ describe('infra/cron/cron.sh', {
     t.after(close)
     const [first] = await startNodes(t, url, { REGISTER: 'no' })
     await assert.rejects(first.run(), { stdout: /^source http failed http_500$/m })
+  })
+
+  test('fails with the line to add if its node is alone and outside hosts', async (t) => {
+    const { url, close } = await serveSource(0, { registry: { store: 'memory' } }, {}, ['10.0.0.0/8'])
+    t.after(close)
+    const [node] = await startNodes(t, url, {}, NODES.slice(0, 1))
+    await assert.rejects(node.run(), { stdout: /^a@127\.0\.0\.1 is outside .* under hosts: - "127\.0\.0\.1"\n$/ })
   })
 
   test('runs no code from an untrusted node name', async (t) => {

@@ -80,9 +80,9 @@ export async function openNameLab(t: TestContext, setup: Setup, family: 4 | 6) {
     }
   }
 
-  /** Starts the discovery function or the controller. */
-  function startCentral(source: object) {
-    const topologies = { web: { sources: [source] } }
+  /** Starts the discovery function or the controller. `more` has further options of the topology. */
+  function startCentral(source: object, more = {}) {
+    const topologies = { web: { sources: [source], ...more } }
     if (setup !== 'controller') {
       return startService(ROLLCALL_HOST, { topologies, auth: AUTH }, 'serve', '--host', address(ROLLCALL_HOST))
     }

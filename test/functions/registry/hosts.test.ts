@@ -1,0 +1,153 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { runRound } from '../../../agent/once.ts'
+import { createFunctionSource } from '../../../agent/plugins/function/source.ts'
+import { parseConfig } from '../../../core/config/config.ts'
+import { PRIVATE_HOSTS } from '../../../core/config/registry-warnings.ts'
+import { createFakeMesh } from '../../support/fakes.ts'
+import { createMemoryLog, topologiesOf } from '../../support/scripted.ts'
+import { MEMBERS, setUp } from './registry-app.ts'
+
+const [A, B, PUBLIC] = ['a@10.0.0.1', 'b@fd00::2', 'c@203.0.113.9']
+const PUBLIC_ADDRESS = { address: { host: '203.0.113.9', port: 9100 } }
+
+function openFunction(web = { hosts: PRIVATE_HOSTS }) {
+  const { app, put, clock } = setUp({ topologies: topologiesOf({ web: { sources: [{ registry: {} }], ...web } }) })
+
+  async function register(node, more = {}) {
+    assert.equal((await put(encodeURIComponent(node), { id: '1', ...more })).status, 200)
+  }
+
+  async function plan(self, accept = 'text/plain') {
+    const body = JSON.stringify({ self, connected: [] })
+    return await (await app.request('/v1/topologies/web/plan', { method: 'POST', body, headers: { accept } })).text()
+  }
+
+  /** Renews these leases until the registry's list is complete. */
+  async function healthWith(reports) {
+    for (let round = 0; round < 5; round++) {
+      for (const [node, counts] of Object.entries(reports)) {
+        await register(node, counts && { report: { version: '1', connected: counts[0], expected: counts[1] } })
+      }
+      clock.pass(9_000)
+    }
+    return await (await app.request('/v1/topologies/web/health')).json()
+  }
+
+  /** What the source of an agent observes. */
+  async function look(self) {
+    const log = createMemoryLog()
+    const context = { source: 'function', self, log, now: Date.now, fetch: app.request, signal: AbortSignal.any([]) }
+    const options = { url: 'http://function.test', topology: 'web', timeout: 60_000 }
+    return await createFunctionSource().look(options, context)
+  }
+
+  return { app, register, plan, healthWith, look }
+}
+
+describe('a node that registers outside the private ranges', () => {
+  for (const [node, more] of [
+    [PUBLIC],
+    ['c@10.0.0.3', PUBLIC_ADDRESS],
+    ['c@10.0.0.3', { address: { host: 'public.test', port: 9100 } }],
+    [PUBLIC, { address: { host: '10.0.0.3', port: 9100 } }],
+    ['c@2001:db8::9'],
+    ['c@::ffff:203.0.113.9'],
+    ['c@10.0.0.3.public.test'],
+    ['c@010.0.0.3'],
+    ['c@169.254.0.9'],
+  ]) {
+    it(`is in no plan, of the function or of an agent: ${node} ${more?.address.host ?? ''}`, async () => {
+      const { register, plan, look } = openFunction()
+      await Promise.all([register(A), register(B), register(node, more)])
+      const text = await plan(A)
+      assert.match(text, /^connect b@fd00::2 /m)
+      assert.doesNotMatch(text, /c@/)
+      const { connect } = JSON.parse(await plan(A, 'application/json'))
+      assert.deepEqual(
+        connect.map((each) => each.node),
+        [B],
+      )
+      for (const self of [A, 'controller@public.test']) {
+        const { members, outcome } = await look(self)
+        assert.deepEqual([outcome, ...members.map((each) => each.node)], ['partial', A, B])
+      }
+    })
+  }
+
+  it("cannot make an agent ignore hosts by registering the agent's node with a public address", async () => {
+    const { register, look } = openFunction()
+    await Promise.all([register(A, PUBLIC_ADDRESS), register(PUBLIC)])
+    assert.deepEqual((await look(A)).members, [])
+  })
+
+  it('is told so, and is not formed alone, also with minPeers 0', async () => {
+    for (const policy of [{}, { minPeers: 0 }]) {
+      const { register, plan } = openFunction({ hosts: PRIVATE_HOSTS, policy })
+      await register(PUBLIC)
+      assert.match(await plan(PUBLIC), /^formed no\n.*^outside 203\.0\.113\.9\n.*^policy 1 yes$/ms)
+      assert.match(await plan(A), /^formed yes\n(?!.*^outside)/ms)
+    }
+  })
+
+  it('still dials the others, and so does its agent', async () => {
+    const { register, plan, look } = openFunction()
+    await Promise.all([register(A), register(PUBLIC), register('d@203.0.113.10')])
+    assert.match(await plan(PUBLIC), /^connect a@10\.0\.0\.1 /m)
+    const { members, notices } = await look(PUBLIC)
+    assert.equal(members.length, 3)
+    assert.match(notices.find(({ code }) => code === 'outside_hosts').message, /under hosts: - "203\.0\.113\.9"$/)
+  })
+
+  it('gets no advice that would allow a range or a wildcard', async () => {
+    for (const node of ['c@0.0.0.0/0', 'c@*.com']) {
+      const { plan, healthWith } = openFunction()
+      assert.doesNotMatch((await healthWith({ [node]: [0, 0] })).message, /under hosts/)
+      assert.match(await plan(node), /^outside$/m)
+    }
+  })
+
+  it('changes the revision of the members when hosts comes to allow it', async () => {
+    const documents = [PRIVATE_HOSTS, [...PRIVATE_HOSTS, '203.0.113.9'], undefined].map(async (hosts) => {
+      const { app, register } = openFunction({ hosts })
+      await register(PUBLIC)
+      const { revision, hosts: served } = await (await app.request(MEMBERS)).json()
+      return { revision, served }
+    })
+    const [outside, allowed, unlimited] = await Promise.all(documents)
+    assert.deepEqual(outside.served, PRIVATE_HOSTS)
+    assert.notEqual(outside.revision, allowed.revision)
+    assert.deepEqual(allowed, unlimited)
+  })
+})
+
+describe('the health names a node outside hosts, with the line to add', () => {
+  // Each report has the connected and the expected peers.
+  for (const [situation, reports, status, unwell] of [
+    ['alone', { [PUBLIC]: [0, 0] }, 'degraded', [PUBLIC]],
+    ['connected by its own dials', { [A]: [1, 1], [B]: [1, 1], [PUBLIC]: [2, 2] }, 'unknown', [PUBLIC]],
+    ['without a report', { [A]: [0, 0], [PUBLIC]: undefined }, 'unknown', [PUBLIC]],
+    ['among agents that ignore hosts', { [A]: [1, 1], [PUBLIC]: [1, 1] }, 'connected', []],
+  ]) {
+    it(situation, async () => {
+      const health = await openFunction().healthWith(reports)
+      assert.equal(health.status, status)
+      assert.match(health.message, /c@203\.0\.113\.9 is outside .* under hosts: - "203\.0\.113\.9"$/)
+      assert.deepEqual(
+        health.reasons.map(({ code, nodes }) => [code, nodes]),
+        unwell.map((node) => ['outside_hosts', [node]]),
+      )
+      assert.deepEqual(
+        health.members.flatMap((member) => (member.status === 'connected' ? [] : member.node)),
+        unwell,
+      )
+    })
+  }
+})
+
+it('an agent whose nodes are all outside its own hosts is not formed, and says which line to add', async () => {
+  const web = { hosts: PRIVATE_HOSTS, sources: [{ static: { nodes: [PUBLIC, 'd@203.0.113.10'] } }] }
+  const config = parseConfig({ node: PUBLIC, topologies: { web } })
+  const round = runRound(config, { log: createMemoryLog(), distribution: createFakeMesh(PUBLIC) })
+  await assert.rejects(round, { code: 'not_formed', message: /under hosts: - "203\.0\.113\.9"/ })
+})
