@@ -6,12 +6,13 @@ import { dirname } from 'node:path'
 import { RollcallError } from '../../core/common/error.ts'
 import { yieldToLoop } from '../../runtime/clock.ts'
 import { requireAppName } from './deployment-name.ts'
-import { CONFIG, type InitOutput, shellWord } from './output.ts'
+import { CONFIG, type InitOutput } from './output.ts'
 import { generateFunctionFiles } from './function.ts'
 import { packRunningPackage } from './package-archive.ts'
 import { generateInitFiles, type InitPlatform } from './platform.ts'
 import type { CommonOptions } from '../shared/load-config.ts'
 import { printLines } from '../shared/print.ts'
+import { shellWord } from '../shared/shell-word.ts'
 
 interface InitOptions extends CommonOptions {
   readonly app?: string

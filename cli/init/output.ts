@@ -52,11 +52,6 @@ CMD ["agent"]
 `
 }
 
-/** The text as one word of a shell command. */
-export function shellWord(text: string): string {
-  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
-}
-
 /** Adds the tarball to a directory whose files install it. If there is none, says so and how to get it. */
 export function withArchive(first: InitOutput, directory: string, { file, bytes }: PackageArchive): InitOutput {
   const path = `${directory}/${file}`
