@@ -5,7 +5,8 @@ import { readNodeList } from '../core/model/node-list.ts'
 import { readList } from '../core/model/parse-name.ts'
 import { printError, writeStdout } from './shared/print.ts'
 import { runAsProcess, endAtSignal } from './shared/own-process.ts'
-import { findConfig, findLocalConfig } from '../agent/config/find.ts'
+import { findCommandConfig } from './shared/read-config.ts'
+import { findLocalConfig } from '../agent/config/find.ts'
 import { LEVEL_NAMES } from '../agent/run/log.ts'
 import { VERSION } from '../runtime/version.ts'
 
@@ -115,7 +116,7 @@ function createProgram(exit: (code: number) => void): Command {
     const added = program.command(name).description(description)
     return added.action(async () => {
       const run = (await LOADERS[name]()) as Run
-      const find = name === 'init' ? findLocalConfig : findConfig
+      const find = name === 'init' ? findLocalConfig : findCommandConfig
       if (program.getOptionValueSource('config') === 'default') program.setOptionValue('config', find())
       exit(await run(added.optsWithGlobals(), added.args[0], program))
     })
@@ -130,8 +131,12 @@ function createProgram(exit: (code: number) => void): Command {
     .option('--app <name>', 'the name of the app, from which the generated names are made (default: detected)')
     .option(
       '--source <source>',
-      "for lambda and worker: a source as in the config, such as 'ec2: { tags: { app: shop } }'; repeatable",
+      "for lambda and worker: a source as in the config, such as registry or 'ec2: { tags: { app: shop } }'; repeatable",
       (text, earlier: readonly string[] | undefined) => [...(earlier ?? []), text],
+    )
+    .option(
+      '--upgrade',
+      'for lambda and worker: put this version into the project, and keep its name, config and tokens',
     )
   command('agent', 'keep the nodes connected, as a controller or as a sidecar, until SIGTERM')
   command('once', 'run one round: query the sources, then connect and disconnect nodes').option(...state)
@@ -151,7 +156,10 @@ function createProgram(exit: (code: number) => void): Command {
   command('doctor', 'check the config, the agent, the sources and the nodes; changes nothing').option(...json)
   command('status', 'print the state of the running agent, or the health of a discovery function')
     .addOption(
-      new Option('--url <url>', 'ask this discovery function, with the token in ROLLCALL_TOKEN').conflicts('mesh'),
+      new Option(
+        '--url <url>',
+        'ask this discovery function, with the token in ROLLCALL_TOKEN (default without an agent: ROLLCALL_URL)',
+      ).conflicts('mesh'),
     )
     .option('--mesh', 'print the missing connections between all nodes')
     .option(...json)

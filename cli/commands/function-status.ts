@@ -13,6 +13,12 @@ import { printJson, printLines } from '../shared/print.ts'
 
 type MemberHealth = HealthDocument['members'][number]
 
+interface StatusOptions {
+  readonly json?: boolean
+  /** Whether the URL comes from ROLLCALL_URL. */
+  readonly isDefault?: boolean
+}
+
 // These fit on one screen. `--json` has everything.
 const MAX_REASONS = 10
 const MAX_MEMBERS = 20
@@ -23,8 +29,10 @@ const TIMEOUT_MS = 10_000
 const ROUTE = /\/v1\/topologies(?:\/([^/]+)(?:\/health|\/members)?)?$/
 
 /** Prints the health of each topology that the token can read. Returns 0 only if all of them are connected. */
-export async function functionStatus(given: string, { json }: { json?: boolean }): Promise<number> {
-  const { url, topology } = parseUrl(given)
+export async function functionStatus(given: string, { json, isDefault }: StatusOptions): Promise<number> {
+  const { url, topology } = parseUrl(given, isDefault ? 'ROLLCALL_URL' : '--url')
+  // The variable may still be that of another environment.
+  if (isDefault) printLines([`Asking the discovery function at ${url} (ROLLCALL_URL).`], process.stderr)
   const token = readToken()
   const call = createCaller({ token, fetch: transports.fetch, timeoutMs: TIMEOUT_MS })
   const names = topology === undefined ? await listTopologies(call, url).catch(explainRefusal) : [topology]
@@ -40,11 +48,11 @@ export async function functionStatus(given: string, { json }: { json?: boolean }
   }
 }
 
-function parseUrl(given: string): { url: string; topology: string | undefined } {
+function parseUrl(given: string, origin: string): { url: string; topology: string | undefined } {
   const { data: whole } = baseUrl.safeParse(visible(given).trim())
   if (whole === undefined) {
     const advice = 'Use an http:// or https:// URL without credentials or query.'
-    throw new RollcallError('usage', `Invalid --url ${excerpt(given)}. ${advice}`)
+    throw new RollcallError('usage', `Invalid ${origin} ${excerpt(given)}. ${advice}`)
   }
   const [, topology] = ROUTE.exec(whole) ?? []
   return { url: whole.replace(ROUTE, ''), topology: topology && decoded(topology) }

@@ -1,6 +1,6 @@
 // `rollcall serve`: runs the discovery function of functions/server/ as a process.
 import { dirname } from 'node:path'
-import { readConfig } from '../../agent/config/read.ts'
+import { parseWholeConfig } from '../../agent/config/read.ts'
 import { createLog } from '../../agent/run/log.ts'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import type { Config } from '../../core/config/config.ts'
@@ -10,6 +10,7 @@ import { batchedStderr } from '../shared/batched-stderr.ts'
 import { reloadAtHangup } from '../shared/hangup.ts'
 import { type CommonOptions, logLevelOf } from '../shared/load-config.ts'
 import { untilSignal } from '../shared/own-process.ts'
+import { readCommandConfig } from '../shared/read-config.ts'
 
 type MinLevel = Config['log']['level']
 
@@ -19,7 +20,7 @@ export async function serve(options: CommonOptions & { port: string; host: strin
   if (!/^\d+$/.test(options.port) || port > 65_535) {
     throw new RollcallError('usage', `Invalid --port ${JSON.stringify(options.port)}. Use an integer from 0 to 65535.`)
   }
-  const config = await readConfig(options.config, process.env)
+  const config = await readConfig(options.config)
   const log = createServerLog(logLevelOf(options, config))
   const starting = Promise.withResolvers<ReloadableServer>()
   let reloading: Promise<void> = Promise.resolve()
@@ -28,7 +29,7 @@ export async function serve(options: CommonOptions & { port: string; host: strin
   async function reload(): Promise<void> {
     const running = await starting.promise
     try {
-      const next = await readConfig(options.config, process.env)
+      const next = await readConfig(options.config)
       if (isStopping) return
       running.reload(next)
       log.setLevel(logLevelOf(options, next))
@@ -50,6 +51,10 @@ export async function serve(options: CommonOptions & { port: string; host: strin
   isStopping = true
   await server.close()
   return 0
+}
+
+async function readConfig(file: string): Promise<Config> {
+  return parseWholeConfig(await readCommandConfig(file), { file, env: process.env })
 }
 
 /** The log on stderr, with a level that a reload can change. */

@@ -33,6 +33,7 @@ import { readReport, readStatus, requestReport } from '../shared/running-agent.t
 import { printableJson } from '../../core/common/excerpt.ts'
 import { describeMesh } from './describe-mesh.ts'
 import { functionStatus } from './function-status.ts'
+import { defaultFunctionUrl } from './function-url.ts'
 
 // Together with the sources, these fit on one screen. `--json` has everything.
 const MAX_CONNECTED = 5
@@ -49,6 +50,8 @@ const OUT_OF_DATE = 'The rest is the last known state, and may be out of date.'
  */
 export async function status(options: CommonOptions & { mesh?: boolean; url?: string }): Promise<number> {
   if (options.url !== undefined) return await functionStatus(options.url, options)
+  const url = options.mesh ? undefined : await defaultFunctionUrl(options.config)
+  if (url !== undefined) return await functionStatus(url, { ...options, isDefault: true })
   const location = await locateAgent(options)
   if (options.mesh) {
     const report = await readReport<MeshReport>('/v1/mesh?fresh', location)

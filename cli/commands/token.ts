@@ -1,10 +1,18 @@
-import { createHash, randomBytes } from 'node:crypto'
+// `rollcall token`: prints a new token, its entry for `auth`, and the steps to put it to use. The default scopes never
+// include `register`, so where they cannot work, it warns and prints the command that does.
 import { existsSync } from 'node:fs'
+import { basename, dirname } from 'node:path'
 import { stringify } from 'yaml'
-import { fieldsOf, readYaml } from '../../agent/config/yaml.ts'
+import { fieldsOf } from '../../agent/config/yaml.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { parseFunctionConfig } from '../../core/config/function-config.ts'
+import { DEPLOY_COMMANDS, projectIn, WRANGLER_FILE } from '../shared/function-project.ts'
+import { newToken } from '../shared/new-token.ts'
+import { ownCommand } from '../shared/own-command.ts'
 import { printJson, printLines } from '../shared/print.ts'
+import { describeConfigElsewhere, findCommandConfig, findOverride, readCommandConfig } from '../shared/read-config.ts'
+import { shellWord } from '../shared/shell-word.ts'
+import { numberSteps, type Step } from '../shared/steps.ts'
 
 interface TokenOptions {
   config: string
@@ -16,14 +24,33 @@ interface TokenOptions {
   nodes?: string
 }
 
-const NODE_SCOPES = ['read', 'plan']
-const WITHOUT_CONFIG = 'A node needs the scopes read and plan, and with a registry also register.'
+interface Entry {
+  readonly name: string
+  readonly sha256: string
+  readonly topologies: '*' | readonly string[]
+  readonly verbs: readonly string[]
+  readonly nodes?: string
+}
 
-/** Prints a new token of 32 random bytes, and the entry for `auth` with its hash. Does not store them. */
-export async function token({ config, json = false, name, topology, verbs, nodes }: TokenOptions): Promise<number> {
-  const secret = randomBytes(32).toString('base64url')
-  const sha256 = createHash('sha256').update(secret).digest('hex')
-  const entry = {
+/** What the config says about a new token. It is not validated, because it may still lack the token's hash. */
+interface KnownConfig {
+  /** Undefined if there is no config, or if it cannot be read. */
+  readonly file?: string
+  /** Why it was not read, if the user may expect that. */
+  readonly problem?: string | undefined
+  /** The entries of `auth`. */
+  readonly entries: readonly Record<string, unknown>[]
+  /** The scopes that a node needs. Undefined if the config has no topology that the token can access. */
+  readonly needed?: readonly string[] | undefined
+}
+
+const NODE_SCOPES = ['read', 'plan']
+
+/** Prints a new token, and the entry for `auth` with its hash. Does not store them. */
+export async function token(options: TokenOptions): Promise<number> {
+  const { json = false, name, topology, verbs, nodes } = options
+  const { token: secret, sha256 } = newToken()
+  const entry: Entry = {
     name,
     sha256,
     topologies: topology === undefined ? '*' : topology.split(','),
@@ -32,41 +59,39 @@ export async function token({ config, json = false, name, topology, verbs, nodes
   }
   // Validate the entry as the discovery function will.
   parseFunctionConfig({ topologies: { any: { sources: [] } }, auth: [entry] }, { file: 'rollcall token', env: {} })
-  if (json) {
-    printJson({ token: secret, sha256, entry })
-    return 0
-  }
-  process.stdout.write(describeToken(secret, entry))
-  printLines(['', ...(await describeScopes(config, entry))])
+  const config = await readKnownConfig(options.config, entry)
+  const text = [
+    `token   ${secret}`,
+    `sha256  ${sha256}`,
+    '',
+    describeScopes(entry, config),
+    ...describeEntry(entry, config),
+    ...numberSteps(stepsFor(config)),
+  ]
+  if (json) printJson({ token: secret, sha256, entry })
+  else printLines(text)
+  printLines(warningFor(entry, config, options), process.stderr)
   return 0
 }
 
-/** Says which scopes a node needs with this config. The file is not validated: it may still lack the token's hash. */
-async function describeScopes(
-  file: string,
-  entry: { topologies: string | string[]; verbs: string[] },
-): Promise<string[]> {
-  if (!existsSync(file)) return [WITHOUT_CONFIG]
-  let raw: unknown
+async function readKnownConfig(given: string, entry: Entry): Promise<KnownConfig> {
+  if (!existsSync(given)) return { entries: [], problem: describeConfigElsewhere(given) }
   try {
-    raw = await readYaml(file)
+    const file = (await findOverride(given)) ?? given
+    const { topologies, auth } = fieldsOf(await readCommandConfig(file))
+    const entries = Array.isArray(auth) ? auth.map(fieldsOf) : []
+    return { file, entries, needed: neededScopes(fieldsOf(topologies), entry) }
   } catch (error) {
     if (!(error instanceof RollcallError)) throw error
-    return [`The scopes were not compared with the config. ${error.message}`, WITHOUT_CONFIG]
+    return { entries: [], problem: error.message }
   }
-  const topologies = Object.entries(fieldsOf(fieldsOf(raw)['topologies'])).filter(
-    ([name]) => entry.topologies === '*' || entry.topologies.includes(name),
-  )
-  if (topologies.length === 0) return [`${file} has no topology that this token can access.`, WITHOUT_CONFIG]
-  const sources = topologies.flatMap(([, topology]) => fieldsOf(topology)['sources'])
-  const needed = sources.some(usesRegistry) ? [...NODE_SCOPES, 'register'] : NODE_SCOPES
-  const missing = needed.filter((scope) => !entry.verbs.includes(scope))
-  const needs = `With ${file}, a node needs the scopes ${needed.join(', ')}.`
-  if (missing.length === 0) return [`${needs} This token has them.`]
-  return [
-    `${needs} This token lacks ${missing.join(' and ')}.`,
-    `If it is for the nodes, run this command again with --verbs ${needed.join()}.`,
-  ]
+}
+
+function neededScopes(all: Record<string, unknown>, { topologies }: Entry): string[] | undefined {
+  const own = Object.entries(all).filter(([name]) => topologies === '*' || topologies.includes(name))
+  if (own.length === 0) return undefined
+  const sources = own.flatMap(([, topology]) => fieldsOf(topology)['sources'])
+  return sources.some(usesRegistry) ? [...NODE_SCOPES, 'register'] : NODE_SCOPES
 }
 
 /** Whether a source is a function's registry, or an agent's registration with one. */
@@ -75,17 +100,68 @@ function usesRegistry(source: unknown): boolean {
   return 'registry' in kinds || Boolean(fieldsOf(kinds['function'])['register'])
 }
 
-function describeToken(secret: string, entry: { sha256: string }): string {
-  return `token   ${secret}
-sha256  ${entry.sha256}
+/** The entry is indented as in the config, so that it can be pasted. */
+function describeEntry(entry: Entry, { file, entries }: KnownConfig): string[] {
+  const line = `  - ${stringify(entry, { collectionStyle: 'flow', lineWidth: 0 }).trimEnd()}`
+  if (file === undefined || entries.length === 0) {
+    return ['Add the hash to the config of the discovery function:', '', 'auth:', line]
+  }
+  if (basename(file) !== WRANGLER_FILE) return [`In ${file}, add this line to the list under auth:`, '', line]
+  return [`In ${file}, add this line at the start of the "auth" list:`, '', `    ${JSON.stringify(entry)},`]
+}
 
-Add the hash to the config of the discovery function:
+function stepsFor({ file, entries }: KnownConfig): Step[] {
+  const host = file === undefined ? undefined : projectIn(dirname(file))?.host
+  const removal =
+    "If it replaces a token, wait until that one's name has left the function's log. Then delete its entry, and repeat step 1."
+  return [
+    host === undefined ? ['Reload or deploy the function.'] : ['Deploy the function:', `  ${DEPLOY_COMMANDS[host]}`],
+    ['Give the token to its callers, usually in ROLLCALL_TOKEN. Restart nodes one at a time.'],
+    entries.length > 0 ? [removal] : [],
+  ]
+}
 
-auth:
-  - ${stringify(entry, { collectionStyle: 'flow', lineWidth: 0 }).trimEnd()}
+function describeScopes({ verbs }: Entry, { file, needed }: KnownConfig): string {
+  const general = 'A node needs the scopes read and plan, and with a registry also register.'
+  if (file === undefined) return general
+  if (needed === undefined) return `${file} has no topology that this token can access. ${general}`
+  const missing = needed.filter((scope) => !verbs.includes(scope))
+  const verdict = missing.length === 0 ? 'This token has them.' : `This token lacks ${missing.join(' and ')}.`
+  return `With ${file}, a node needs the scopes ${needed.join(', ')}. ${verdict}`
+}
 
-Give the token to each caller, for example in the environment variable ROLLCALL_TOKEN:
+/** Scopes that the user has chosen may be those of a monitor, so only the default ones get a warning. */
+function warningFor(entry: Entry, config: KnownConfig, options: TokenOptions): string[] {
+  const { file, problem, entries, needed = NODE_SCOPES } = config
+  if (problem !== undefined)
+    return ['', `WARNING: The name and the scopes were not compared with the config. ${problem}`]
+  const lacksScopes = options.verbs === undefined && needed.some((scope) => !entry.verbs.includes(scope))
+  const namesake = entries.find(({ name }) => name === entry.name)
+  const faults = [
+    lacksScopes && 'Nodes cannot register with this token, because it lacks the register scope.',
+    namesake && `${file} already has a token named ${entry.name}, and the log could not tell the two apart.`,
+  ].filter((fault) => typeof fault === 'string')
+  if (faults.length === 0) return []
+  // The new token is probably to replace its namesake, and must not reach further than that.
+  const { topologies, nodes } = namesake ?? {}
+  const flags = {
+    name: unusedName(entry.name, entries),
+    verbs: options.verbs ?? needed.join(),
+    topology: options.topology ?? (Array.isArray(topologies) ? topologies.join() : undefined),
+    nodes: options.nodes ?? (typeof nodes === 'string' ? nodes : undefined),
+    config: options.config === findCommandConfig() ? undefined : options.config,
+  }
+  const words = Object.entries(flags).flatMap(([flag, value]) =>
+    value === undefined ? [] : `--${flag} ${shellWord(value)}`,
+  )
+  const command = [ownCommand(), 'token', ...words, ...(options.json ? ['--json'] : [])].join(' ')
+  return ['', ...faults.map((fault) => `WARNING: ${fault}`), 'Run this command instead:', `  ${command}`]
+}
 
-  - function: { url: https://discovery.example.com, token: "\${ROLLCALL_TOKEN}" }
-`
+/** Counts up from `agents` to `agents-2`, and so on. */
+function unusedName(wanted: string, entries: KnownConfig['entries']): string {
+  const stem = wanted.replace(/-\d+$/, '')
+  let name = wanted
+  for (let number = 2; entries.some((entry) => entry['name'] === name); number++) name = `${stem}-${number}`
+  return name
 }

@@ -10,10 +10,11 @@ import { entriesOf, isInPlugin } from '../../core/schema/option-path.ts'
 import { isSecretOption } from '../../core/schema/redact.ts'
 import { parseTyped } from '../../core/config/text/coerce.ts'
 import type { JsonSchema } from '../../core/schema/editor-rules.ts'
-import { readRawConfig, withCookie } from '../../agent/config/read.ts'
+import { withCookie } from '../../agent/config/read.ts'
 import { findSelf } from '../../agent/config/node-name.ts'
 import type { CommonOptions } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
+import { readCommandConfig } from '../shared/read-config.ts'
 import { functionSources, functionWarnings } from './function-warnings.ts'
 import { literalSecrets, literalSecretWarnings, READABLE } from './literal-secrets.ts'
 import { configJsonSchema } from './schema.ts'
@@ -31,7 +32,7 @@ type PlainMap = Record<string, unknown>
  * discovery function. Warnings go to stderr.
  */
 export async function config({ config: file, json }: CommonOptions): Promise<number> {
-  const raw = await readRawConfig(file)
+  const raw = await readCommandConfig(file)
   if (json) {
     const functionConfig = configForFunction(raw, file)
     printJson(functionConfig)

@@ -2,4 +2,4 @@
 // deployment. They catch a config error before it turns into a function that responds to every request with 503.
 export type { DeployedSource } from './lambda-limits.ts'
 export { type Deployment, OWN_TABLE, readDeployment, readScheduled } from './lambda.ts'
-export { checkWorker, type WorkerSettings } from './worker.ts'
+export { checkWorker, readWorkerConfig, type WorkerSettings } from './worker.ts'

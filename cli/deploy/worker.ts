@@ -1,13 +1,24 @@
 // Validates the settings of a discovery function on Cloudflare Workers before wrangler deploys it.
+import { existsSync } from 'node:fs'
 import { configError } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { joinMessages } from '../../core/common/excerpt.ts'
 import { parseFunctionConfig, type FunctionConfig } from '../../core/config/function-config.ts'
+import { locatedError } from '../../core/config/text/error-position.ts'
 import type { ConfigOrigin } from '../../core/config/text/interpolation.ts'
 import { edgeSources } from '../../functions/hosts/edge-sources.ts'
 import { ownerOf } from '../../functions/hosts/durable-object.ts'
 import { readConfigVariable } from '../../agent/config/from-env.ts'
-import { registryMessages, validateFunction, variablesOf } from './function-config.ts'
+import { readYaml } from '../../agent/config/yaml.ts'
+import { literalSecretWarnings } from '../config/literal-secrets.ts'
+import {
+  functionPart,
+  type RawConfig,
+  registryMessages,
+  requireMap,
+  validateFunction,
+  variablesOf,
+} from './function-config.ts'
 
 /** The parts of a wrangler.toml, or of one environment in it, that decide whether the Worker can run. */
 export interface WorkerSettings {
@@ -19,8 +30,17 @@ export interface WorkerSettings {
   }
 }
 
-/** The limit for one variable: https://developers.cloudflare.com/workers/platform/limits/#environment-variables */
-export const MAX_VARIABLE_BYTES = 5 * 1_024
+type Warn = (message: string) => void
+
+interface CheckOptions extends ConfigOrigin {
+  /** Where the settings are, for messages. @default the config's file */
+  readonly place?: string
+  readonly warn?: Warn | undefined
+}
+
+// The limit for one variable: https://developers.cloudflare.com/workers/platform/limits/#environment-variables
+const MAX_VARIABLE_BYTES = 5 * 1_024
+const SETTINGS_FILE = 'wrangler.toml'
 // Secrets cannot be read back from Cloudflare. This dummy value is valid as a token, a header and a hash.
 const DUMMY_SECRET = 'a1'.repeat(32)
 const DEFERRED_UPDATE =
@@ -38,23 +58,76 @@ const DEFERRED_UPDATE =
  * const config = { auth: 'none', topologies: { web: { sources: [{ static: { nodes: ['app@10.0.0.1'] } }] } } }
  * checkWorker({ vars: { ROLLCALL_CONFIG: JSON.stringify(config) } }, { file: 'wrangler.toml', env: process.env })
  */
-export function checkWorker(
-  { vars = {}, secrets, durable_objects }: WorkerSettings,
-  { file, env }: ConfigOrigin,
-  warn?: (message: string) => void,
-): void {
+export function checkWorker(settings: WorkerSettings, origin: ConfigOrigin, warn?: Warn): void {
+  const { vars = {} } = settings
+  const { file } = origin
   const raw = readConfigVariable({ file, env: vars })
-  const text = String(vars['ROLLCALL_CONFIG'])
-  const bytes = Buffer.byteLength(text)
+  const bytes = Buffer.byteLength(String(vars['ROLLCALL_CONFIG']))
   if (bytes > MAX_VARIABLE_BYTES) {
     const problem = `the config is ${bytes} bytes as JSON, and a Workers variable holds at most ${MAX_VARIABLE_BYTES} bytes.`
     throw configError(file, [], `${problem} Move a long list into its own variable, such as "\${NODES}".`)
   }
+  checkWorkerConfig(raw, settings, { ...origin, warn })
+}
+
+/**
+ * Reads the rollcall.yaml of a Worker, and validates it for each environment in wrangler.toml. Returns the `config` for
+ * `createWorker`, without the parts that only an agent reads. An environment with `ROLLCALL_CONFIG` runs with that
+ * instead, and is validated by {@link checkWorker}. If all have one, the file is not read, and the result is null.
+ *
+ * @example
+ * import { readWorkerConfig } from 'rollcall/deploy'
+ *
+ * const settings = { durable_objects: { bindings: [{ name: 'REGISTRY' }] } }
+ * const config = await readWorkerConfig(settings, { file: 'rollcall.yaml', env: process.env }, console.warn)
+ * console.log(JSON.stringify(config))
+ */
+export async function readWorkerConfig(
+  settings: WorkerSettings & { readonly env?: Readonly<Record<string, WorkerSettings>> | undefined },
+  { file, env }: ConfigOrigin,
+  warn?: Warn,
+): Promise<object | null> {
+  const named = Object.entries(settings.env ?? {}).map(([name, own]) => [`${SETTINGS_FILE}, env.${name}`, own] as const)
+  let written: RawConfig | undefined
+  for (const [place, own] of [[SETTINGS_FILE, settings] as const, ...named]) {
+    if (own.vars?.['ROLLCALL_CONFIG'] === undefined) {
+      written ??= requireMap(await readYaml(file), file)
+      checkConfigFile(written, own, { file, env, place, warn })
+      continue
+    }
+    if (existsSync(file)) warn?.(`${place}: ROLLCALL_CONFIG is deployed instead of ${file}.`)
+    checkWorker(own, { file: place, env }, warn)
+  }
+  return written === undefined ? null : functionPart(written)
+}
+
+function checkConfigFile(written: RawConfig, settings: WorkerSettings, options: CheckOptions): void {
+  const deployed = functionPart(written)
+  try {
+    checkWorkerConfig(deployed, settings, options)
+  } catch (error) {
+    throw locatedError(error, written, options)
+  }
+  for (const message of literalSecretWarnings(deployed, options.file)) options.warn?.(message)
+}
+
+/** Like {@link checkWorker}, for a config that has been read. */
+export function checkWorkerConfig(
+  raw: unknown,
+  { vars = {}, secrets, durable_objects }: WorkerSettings,
+  { file, env, place = file, warn }: CheckOptions,
+): void {
   const required = secrets?.required ?? []
-  const unknown = variablesOf(text).find((name) => !Object.hasOwn(vars, name) && !required.includes(name))
+  const unknown = variablesOf(JSON.stringify(raw)).find(
+    (name) => !Object.hasOwn(vars, name) && !required.includes(name),
+  )
   if (unknown !== undefined) {
     const advice = `If it is a secret, add required = ["${unknown}"] under [secrets].`
-    throw configError(file, [], `the config uses ${unknown}, which is not under [vars] or [secrets]. ${advice}`)
+    throw configError(
+      file,
+      [],
+      `the config uses ${unknown}, which is not under [vars] or [secrets] in ${place}. ${advice}`,
+    )
   }
   const values = Object.fromEntries(required.map((name) => [name, env[name] ?? DUMMY_SECRET]))
   const unset = required.filter((name) => env[name] === undefined)
@@ -69,7 +142,7 @@ export function checkWorker(
   })
   for (const message of registryMessages(config, file)) warn?.(message)
   const hasObject = Object.entries(config.topologies).some(([name, topology]) => ownerOf(name, topology, bindings))
-  if (hasObject && durable_objects?.code_update_strategy === undefined) warn?.(`${file}: ${DEFERRED_UPDATE}`)
+  if (hasObject && durable_objects?.code_update_strategy === undefined) warn?.(`${place}: ${DEFERRED_UPDATE}`)
 }
 
 /** Validates the config. An error may come from the dummy value of an `unset` secret, so the message mentions those. */

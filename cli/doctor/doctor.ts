@@ -4,7 +4,6 @@
 import { styleText } from 'node:util'
 import { type Config, isController, controllerOf } from '../../core/config/config.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { readRawConfig } from '../../agent/config/read.ts'
 import { securityWarningsOf } from '../../agent/config/security-warnings.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import { unnamedIn } from '../../agent/state/facts.ts'
@@ -12,6 +11,7 @@ import { findControl } from '../shared/find-control.ts'
 import { isFunctionConfig } from '../shared/function-config.ts'
 import { type CommonOptions, loadNodeConfig } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
+import { readCommandConfig } from '../shared/read-config.ts'
 import { readStatus } from '../shared/running-agent.ts'
 import { checkAgent } from './agent.ts'
 import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
@@ -54,7 +54,7 @@ export async function* runChecks(
 ): AsyncGenerator<CheckGroup> {
   let opened: Awaited<ReturnType<typeof loadNodeConfig>>
   try {
-    const raw = await readRawConfig(options.config)
+    const raw = await readCommandConfig(options.config)
     if (isFunctionConfig(raw, process.env)) {
       yield* checkFunction(raw, options)
       return

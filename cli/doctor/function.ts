@@ -6,6 +6,7 @@ import { functionWarnings } from '../config/function-warnings.ts'
 import { ASK_THE_FUNCTION, sourceKindsOf } from '../shared/function-config.ts'
 import { type CommonOptions, loadConfig } from '../shared/load-config.ts'
 import { queryTopologies } from '../shared/query-sources.ts'
+import { findOverride } from '../shared/read-config.ts'
 import { attempt, type CheckResult, failed, failedWith, passed, warned } from './check.ts'
 import { describeObservation } from './sources.ts'
 
@@ -30,7 +31,7 @@ export async function* checkFunction(raw: unknown, options: CommonOptions): Asyn
   if (unset.length > 0 && !sourceKindsOf(raw).includes('postgres')) {
     const { topologies, auth, cors, log } = fieldsOf(raw)
     const skipped = warned(`The sources were not queried. To query them, set ${unset.join(', ')}.`)
-    yield describeConfig(file, functionWarnings({ topologies, auth, cors, log }, raw, file))
+    yield await describeConfig(file, functionWarnings({ topologies, auth, cors, log }, raw, file))
     yield { group: 'sources', results: [skipped] }
     yield NODES
     return
@@ -42,17 +43,27 @@ export async function* checkFunction(raw: unknown, options: CommonOptions): Asyn
     yield { group: 'config', results: [failed(error)] }
     return
   }
-  yield describeConfig(file, opened.config.warnings ?? [])
+  yield await describeConfig(file, opened.config.warnings ?? [])
   const results = await attempt(() => checkSources(opened))
   if (results.length > 0) yield { group: 'sources', results }
   yield NODES
 }
 
 /** A finding with the code `config` is an error: the function would not start. */
-function describeConfig(file: string, findings: readonly ErrorInfo[]): FunctionChecks {
+async function describeConfig(file: string, findings: readonly ErrorInfo[]): Promise<FunctionChecks> {
   const results = findings.map((each) => (each.code === 'config' ? failedWith(each) : warned(each.message, each.code)))
   const recognized = passed(`${file} has no distribution, so it is the config of a discovery function`)
-  return { group: 'config', results: [recognized, ...results] }
+  return { group: 'config', results: [recognized, ...(await attempt(() => checkOverride(file))), ...results] }
+}
+
+async function checkOverride(file: string): Promise<CheckResult[]> {
+  const override = await findOverride(file)
+  if (override === undefined) return []
+  return [
+    warned(
+      `The Worker runs with the ROLLCALL_CONFIG in ${override} instead. To check that, pass --config ${override}.`,
+    ),
+  ]
 }
 
 /** Skips the registries, whose store belongs to the running function. */

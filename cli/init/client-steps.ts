@@ -3,11 +3,14 @@
 // in every environment.
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
+import type { Step } from '../shared/steps.ts'
+import { basenameIn, sourcesOf, topologiesOf } from './function-config.ts'
 import { addressNamingNotes } from './node-notes.ts'
 import type { InitOutput } from './output.ts'
 import { differ } from './project/disagreement.ts'
 import type { BeamProject } from './project/project.ts'
 import type { ReleaseSettings } from './project/release.ts'
+import { buildsWithoutRel } from './project/settings.ts'
 import { section } from './report.ts'
 import { TEMPLATES } from './templates.ts'
 
@@ -17,6 +20,12 @@ interface ClientContext {
   readonly served: RawConfig
   readonly project: BeamProject
   readonly release: ReleaseSettings
+}
+
+/** What the app needs, and what else its developer has to know. */
+interface ClientSteps extends Required<Pick<InitOutput, 'files' | 'libraries'>> {
+  readonly steps: readonly Step[]
+  readonly remarks: readonly string[]
 }
 
 /** The values in the client's lines. */
@@ -31,12 +40,12 @@ interface ClientSettings {
 
 const POSITION = 'before every child that needs the cluster'
 const NO_REGISTRY = 'Without a registry source, the status is often unknown on this host: docs/guides/health.md#limits.'
-const LINES = { elixir: elixirLines, erlang: erlangLines, gleam: gleamLines }
+const STEPS = { elixir: elixirSteps, erlang: erlangSteps, gleam: gleamSteps }
 
-/** The files, notes and commands that connect the nodes of the function's first topology. */
-export function clientSteps({ directory, served, project, release }: ClientContext): InitOutput {
-  const [[topology, options] = ['', {}], ...others] = Object.entries(fieldsOf(served['topologies']))
-  const sources = [fieldsOf(options)['sources']].flat().map(fieldsOf)
+/** The files and the edits that connect the nodes of the function's first topology. */
+export function clientSteps({ directory, served, project, release }: ClientContext): ClientSteps {
+  const [[topology, options] = ['', {}], ...others] = topologiesOf(served)
+  const sources = sourcesOf(options)
   const client = `${directory}/client`
   const settings: ClientSettings = {
     directory,
@@ -44,43 +53,46 @@ export function clientSteps({ directory, served, project, release }: ClientConte
     topology: JSON.stringify(topology),
     registers: sources.some((source) => 'registry' in source),
   }
-  const { language, dockerfiles, clusterings } = project
-  const checks = [
-    'The nodes must reach each other on port 4369 and on their distribution ports: docs/reference/network.md.',
+  const { language, clusterings } = project
+  const remarks = [
     language === undefined && 'No project was found here. For Erlang and Gleam, see clients/erlang/README.md.',
     others.length > 0 && `These lines are for the topology ${settings.topology}. Each node joins one topology.`,
-    dockerfiles.length > 0 && `A Dockerfile must copy ${client} before it fetches the dependencies.`,
     clusterings.length > 0 && 'Remove the old clustering library once the nodes connect: docs/guides/migrating.md.',
     !settings.registers && NO_REGISTRY,
     sources.some(usesPublicDns) && 'On this host, the dns source resolves only public names.',
     ...new Set(Object.values(release.compared).flatMap(({ warnings }) => warnings)),
     ...release.cookieFiles.map((file) => `${file} sets the cookie. Each environment needs its own.`),
-    'The pages named here are in node_modules/rollcall.',
   ].filter((line) => line !== false)
   return {
     files: language === 'gleam' ? { [`${directory}/cluster.gleam`]: gleamModule(settings) } : {},
     libraries: { [client]: TEMPLATES.client },
-    notes: [
-      ...LINES[language ?? 'elixir'](settings),
-      ...nameNotes(sources, project, release),
-      ...section('Check:', checks),
-    ],
-    next: [
-      '# Set ROLLCALL_URL to the printed URL. Start the nodes with it, ROLLCALL_TOKEN and one cookie.',
-      '# Set these at run time, with other values for each environment: do not build them into the release.',
-      'npx rollcall status --url "$ROLLCALL_URL"',
-    ],
+    steps: [...STEPS[language ?? 'elixir'](settings), nameStep(served, project, release), imageStep(settings, project)],
+    remarks,
   }
+}
+
+function imageStep({ directory, path }: ClientSettings, { dockerfiles, directory: app }: BeamProject): Step {
+  const where = dockerfiles[0]?.file ?? 'your Dockerfile, if you have one'
+  return [
+    ...section(`In ${where}, add this before the line that fetches the dependencies:`, [
+      `COPY ${directory}/client ${path}`,
+    ]),
+    ...section(
+      'The node names need rel/, so also add this before mix release:',
+      dockerfiles.some(buildsWithoutRel) ? [`COPY ${app}rel rel`] : [],
+    ),
+    'The final image needs CA certificates, which the package ca-certificates has.',
+  ]
 }
 
 function usesPublicDns(source: RawConfig): boolean {
   return 'dns' in source && !('server' in fieldsOf(source['dns']))
 }
 
-function elixirLines({ path, topology, registers }: ClientSettings): string[] {
+function elixirSteps({ path, topology, registers }: ClientSettings): Step[] {
   return [
-    ...section('In mix.exs, add the dependency:', [`{:rollcall, path: "${path}"}`]),
-    ...section(`In application.ex, add this child ${POSITION}:`, [
+    section('In mix.exs, add the dependency:', [`{:rollcall, path: "${path}"}`]),
+    section(`In application.ex, add this child ${POSITION}:`, [
       '{:rollcall,',
       ' url: System.get_env("ROLLCALL_URL"),',
       ' token: fn -> System.get_env("ROLLCALL_TOKEN") end,',
@@ -90,13 +102,13 @@ function elixirLines({ path, topology, registers }: ClientSettings): string[] {
   ]
 }
 
-function erlangLines({ path, topology, registers }: ClientSettings): string[] {
+function erlangSteps({ path, topology, registers }: ClientSettings): Step[] {
   return [
-    ...section("In rebar.config, add the client's directory:", [
+    section("In rebar.config, add the client's directory:", [
       `{project_app_dirs, ["apps/*", "lib/*", ".", "${path}"]}.`,
     ]),
-    'In your .app.src, add rollcall to applications.',
-    ...section(`In your supervisor, add this child ${POSITION}:`, [
+    ['In your .app.src, add rollcall to applications.'],
+    section(`In your supervisor, add this child ${POSITION}:`, [
       'rollcall:child_spec(#{',
       '    url => os:getenv("ROLLCALL_URL", ""),',
       '    token => fun() -> os:getenv("ROLLCALL_TOKEN", "") end,',
@@ -107,16 +119,18 @@ function erlangLines({ path, topology, registers }: ClientSettings): string[] {
   ]
 }
 
-function gleamLines({ directory, path }: ClientSettings): string[] {
+function gleamSteps({ directory, path }: ClientSettings): Step[] {
   return [
-    ...section('In gleam.toml, add the dependency:', [`rollcall = { path = "${path}" }`]),
-    ...section(`Move ${directory}/cluster.gleam to src/, and add what it imports:`, [
+    section('In gleam.toml, add the dependency:', [`rollcall = { path = "${path}" }`]),
+    section(`Move ${directory}/cluster.gleam to src/, and add what it imports:`, [
       'gleam add gleam_otp@1 gleam_erlang@1 envoy@1',
     ]),
-    ...section(`In your supervisor, import cluster, and add this child ${POSITION}:`, [
-      '|> supervisor.add(cluster.supervised())',
-    ]),
-    'If you have no supervisor, copy the main module from clients/erlang/README.md.',
+    [
+      ...section(`In your supervisor, import cluster, and add this child ${POSITION}:`, [
+        '|> supervisor.add(cluster.supervised())',
+      ]),
+      'If you have no supervisor, copy the main module from clients/erlang/README.md.',
+    ],
   ]
 }
 
@@ -127,12 +141,10 @@ function gleamModule({ topology, registers }: ClientSettings): string {
 }
 
 /** A function cannot ask the nodes for their names, so these must be the ones that its sources build or list. */
-function nameNotes(sources: readonly RawConfig[], project: BeamProject, release: ReleaseSettings): string[] {
-  const [basename] = sources
-    .flatMap((source) => Object.values(source))
-    .map((options) => fieldsOf(options)['basename'])
-    .filter((each) => typeof each === 'string')
-  if (basename === undefined && !sources.some((source) => 'registry' in source)) {
+function nameStep(served: RawConfig, project: BeamProject, release: ReleaseSettings): Step {
+  const [[, topology] = ['', {}]] = topologiesOf(served)
+  const basename = basenameIn(served)
+  if (basename === undefined && !sourcesOf(topology).some((source) => 'registry' in source)) {
     return ['Each node needs the name that the source lists for it.']
   }
   const rule =

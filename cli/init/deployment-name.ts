@@ -46,7 +46,12 @@ const GENERATED = {
   },
   compose: { file: 'compose.yaml', beside: 'rollcall.yaml', sign: /\/var\/lib\/rollcall\b/, name: /^ {2}([\w-]+):/m },
   fly: { file: 'fly.toml', beside: 'rollcall.yaml', sign: /^\[\[vm\]\]/m, name: /^app *= *["']([\w-]+)/m },
-  worker: { file: 'wrangler.toml', beside: 'worker.js', sign: /\bROLLCALL_CONFIG\b/, name: /^name *= *["']([\w-]+)/m },
+  worker: {
+    file: 'wrangler.toml',
+    beside: 'worker.js',
+    sign: /\b(ROLLCALL_CONFIG|rollcall\/dist)\b/,
+    name: /^name *= *["']([\w-]+)/m,
+  },
   lambda: { ...STACK, sign: /^(?![^]*"subnets")/ },
   scheduled: { ...STACK, sign: /"subnets"/ },
 } satisfies Record<string, GeneratedFile>

@@ -1,12 +1,11 @@
 // What `rollcall init worker` and `rollcall init lambda` share: a self-contained npm project that deploys rollcall from a tarball.
-import { createHash, randomBytes } from 'node:crypto'
-import { fieldsOf } from '../../agent/config/yaml.ts'
 import { formatPath } from '../../core/schema/errors.ts'
 import { withSecretVariables } from '../config/literal-secrets.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
-import { toFlowYaml } from './config-text.ts'
+import type { FunctionHost } from '../shared/function-project.ts'
+import type { Step } from '../shared/steps.ts'
 import { type DeploymentKind, type DeploymentName, findExistingName, nameDeployment } from './deployment-name.ts'
-import { type InitOutput, withArchive } from './output.ts'
+import { CONFIG, type InitOutput, withArchive } from './output.ts'
 import type { PackageArchive } from './package-archive.ts'
 import { readApplication } from './project/application.ts'
 import type { ProjectFiles } from './project/project-files.ts'
@@ -14,13 +13,14 @@ import { secretNotes } from './report.ts'
 
 /** The config that the directory is generated from. */
 export interface ProjectConfig {
-  /** Undefined if the project has none. */
-  readonly raw: RawConfig | undefined
+  readonly raw: RawConfig
   readonly file: string
   readonly env: NodeJS.ProcessEnv
   readonly files: ProjectFiles
   /** The value of `--app`. */
   readonly flag?: string | undefined
+  /** Where to write. @default see {@link mainDirectory} */
+  readonly directory?: string
 }
 
 /** The rollcall and the Node.js that run `init`. */
@@ -43,6 +43,8 @@ export interface HostOutput extends InitOutput {
   readonly served?: RawConfig
   /** What cannot work on this host. @default none */
   readonly warnings?: readonly string[]
+  /** The step that shows the new tokens. @default none */
+  readonly tokens?: Step
 }
 
 /** The part of the manual about `alert` and `?strict`. */
@@ -51,49 +53,18 @@ export const ALERT_GUIDE = 'docs/reference/monitoring.md#a-dead-cluster'
 // npx puts the commands of a directory's packages first in the PATH, so the tools there run on this Node.js.
 const LOCAL_NODE_VERSION = '24.21.0'
 
+/** The directory of an app's first deployment on a host. */
+export function mainDirectory(host: FunctionHost): string {
+  return `rollcall-${host}`
+}
+
 /** The name of the Worker or the stack. A scheduled controller has a suffix, so that it does not replace the app's discovery function. */
-export function nameFunction({ files, flag }: ProjectConfig, kind: DeploymentKind): DeploymentName {
+export function nameFunction(
+  { files, flag }: Pick<ProjectConfig, 'files' | 'flag'>,
+  kind: DeploymentKind,
+): DeploymentName {
   const origin = { flag, existing: findExistingName(files, kind), app: readApplication(files).name }
   return nameDeployment(origin, kind === 'scheduled' ? '-controller' : '')
-}
-
-/**
- * The config of the project, or else one with a registry, and with what a host needs beyond `rollcall serve`. A
- * registry without a store gets the options in `store`. A config without `auth` gets a new token, which appears only in
- * the notes.
- */
-export function configForHost({ raw: given, file }: ProjectConfig, store: object): { raw: RawConfig; notes: string[] } {
-  const raw = structuredClone(given) ?? { topologies: { web: { sources: [{ registry: store }] } } }
-  const notes = [given === undefined ? 'Nodes register in the "web" topology.' : `The config comes from ${file}.`]
-  const registries = Object.values(fieldsOf(raw['topologies']))
-    .flatMap((topology) => fieldsOf(topology)['sources'])
-    .map(fieldsOf)
-    .filter((source) => typeof source['registry'] === 'object')
-  for (const source of registries) {
-    const options = fieldsOf(source['registry'])
-    if ('store' in options || 'file' in options) continue
-    source['registry'] = { ...store, ...options }
-    notes.push(`The registry gets this host's store: ${toFlowYaml(source['registry'])}.`)
-  }
-  if (raw['auth'] !== undefined) return { raw, notes }
-  const token = randomBytes(32).toString('base64url')
-  const sha256 = createHash('sha256').update(token).digest('hex')
-  const verbs = ['read', 'plan', ...(registries.length > 0 ? ['register'] : [])]
-  return {
-    raw: { ...raw, auth: [{ name: 'agents', sha256, verbs }] },
-    notes: [
-      ...notes,
-      'This is the token for the nodes. Save it now: the config contains only its hash.',
-      `  export ROLLCALL_TOKEN=${token}`,
-    ],
-  }
-}
-
-/** The name and the options of each topology that has a registry. The config need not be valid. */
-export function topologiesWithRegistry(raw: RawConfig): [string, RawConfig][] {
-  return Object.entries(fieldsOf(raw['topologies']))
-    .map(([name, topology]): [string, RawConfig] => [name, fieldsOf(topology)])
-    .filter(([, { sources }]) => [sources].flat().some((source) => 'registry' in fieldsOf(source)))
 }
 
 /**
@@ -133,6 +104,11 @@ export function packageDirectory(
     next: [`cd ${name}`, 'npm install', ...next],
   }
   return { ...withArchive(first, name, archive), directory: name }
+}
+
+/** Says where the config is now. */
+export function configNote(directory: string): string {
+  return `Change the config in ${directory}/${CONFIG}. It is validated before each deployment.`
 }
 
 /** The text of a JSON file. */

@@ -1,69 +1,76 @@
-// `init lambda` and `init worker`: picks the config, calls the host's generator, and adds the steps for the nodes.
-import { existsSync } from 'node:fs'
-import { readRawConfig } from '../../agent/config/read.ts'
+// `init lambda` and `init worker`: picks the config, calls the host's generator, and numbers the steps to a cluster.
 import { functionWarnings } from '../config/function-warnings.ts'
-import { type RawConfig, requireMap } from '../deploy/function-config.ts'
+import type { RawConfig } from '../deploy/function-config.ts'
+import type { FunctionHost } from '../shared/function-project.ts'
+import { numberSteps, type Step } from '../shared/steps.ts'
 import { clientSteps } from './client-steps.ts'
+import { hasPrivateHosts, topologiesOf, topologiesWithRegistry } from './function-config.ts'
 import type { HostOutput } from './function-directory.ts'
+import { findOrigin, type FunctionContext } from './function-origin.ts'
 import { lambdaFiles } from './lambda.ts'
-import { CONFIG, type InitOutput } from './output.ts'
-import type { InitContext } from './platform.ts'
+import type { InitOutput } from './output.ts'
 import { readProject } from './project/project.ts'
 import { openProject } from './project/project-files.ts'
 import { readRelease } from './project/release.ts'
 import { section, skippedNotes } from './report.ts'
-import { configWithSources, type FunctionHost, SOURCE_FLAG, strategyNotes } from './source-flag.ts'
+import { strategyNotes } from './source-flag.ts'
 import { strategyNamed } from './strategies/table.ts'
 import { workerFiles } from './worker.ts'
 
-interface FunctionContext extends InitContext {
-  /** The config file. The default one need not exist. */
-  readonly file: string
-  /** The values of `--source`, which replace the config file. */
-  readonly sources?: readonly string[] | undefined
-}
-
 const GENERATORS = { lambda: lambdaFiles, worker: workerFiles }
+
+const PRIVATE_ONLY =
+  "The nodes dial only private addresses. If a node's name has a host name or a public address, add it under hosts."
+const START: Step = [
+  'Start the nodes with these variables. Set them at run time, and with other values in each environment:',
+  '  ROLLCALL_URL (the deployment prints it), ROLLCALL_TOKEN, and one RELEASE_COOKIE or -setcookie',
+  'The nodes must reach each other on port 4369 and on their distribution ports: docs/reference/network.md.',
+]
 
 /** Generates the directory that deploys to a host. Throws `config` or `usage` if the config cannot work there. */
 export async function generateFunctionFiles(host: FunctionHost, context: FunctionContext): Promise<InitOutput> {
-  const { file, sources, env, flag } = context
+  const { sources, env, flag } = context
   const files = openProject(context.directory)
   const project = await readProject(files, (module) => strategyNamed(module)?.library)
-  const config =
-    sources === undefined
-      ? { raw: await readConfigFile(file), file }
-      : { raw: configWithSources(sources, { host, app: flag ?? project.name }), file: SOURCE_FLAG }
+  const { notes: originNotes, ...origin } = await findOrigin({ ...context, host, files, app: project.name })
   const installation = { archive: await context.pack(), runsTypeScript: Boolean(process.features.typescript) }
-  const generated = GENERATORS[host]({ ...config, env, flag, files }, installation)
-  const { directory, served, ...deployment } = generated
-  const unused = existsSync(file) ? [`${file} is not used, because of ${SOURCE_FLAG}.`] : []
+  const generated = GENERATORS[host]({ ...origin, env, flag, files }, installation)
+  const { directory, served, tokens = [], next } = generated
+  const isEnvironment = origin.directory !== undefined
+  const hasRegistry = served !== undefined && topologiesWithRegistry(served).length > 0
   // An --app that the user did not give would override the name of an existing deployment.
-  const alternatives = sources === undefined ? strategyNotes(project.clusterings, { host, app: flag }) : unused
-  const notes = [
-    ...(alternatives.length === 0 ? [] : [...alternatives, '']),
-    ...skippedNotes(files),
-    ...deployment.notes,
-    ...section('Warnings:', warningsOf(generated, config.file)),
-  ]
-  if (served === undefined) return { ...deployment, notes }
-  const client = clientSteps({ directory, served, project, release: readRelease(files, project) })
+  const alternatives =
+    sources !== undefined || isEnvironment ? [] : strategyNotes(project.clusterings, { host, app: flag, hasRegistry })
+  const notes = [...originNotes, ...generated.notes, ...hostsNotes(served), ...alternatives, ...skippedNotes(files)]
+  const warnings = section('Warnings:', warningsOf(generated, origin.file))
+  if (served === undefined) return { ...generated, notes: [...notes, ...warnings] }
+
+  const client = isEnvironment
+    ? undefined
+    : clientSteps({ directory, served, project, release: readRelease(files, project) })
+  const steps = numberSteps([
+    tokens,
+    ...(client?.steps ?? []),
+    section('Deploy the function:', next),
+    START,
+    section(`Check the cluster, in ${directory}:`, ['npx rollcall status --url "$ROLLCALL_URL"']),
+  ])
+  const remarks = [...(client?.remarks ?? []), `The pages named here are in ${directory}/node_modules/rollcall.`]
   return {
-    ...deployment,
-    ...client,
-    files: { ...deployment.files, ...client.files },
-    notes: [...notes, '', ...client.notes],
-    next: [...deployment.next, ...client.next],
+    ...generated,
+    files: { ...generated.files, ...client?.files },
+    libraries: client?.libraries ?? {},
+    notes: [...notes, ...steps, '', ...remarks, ...warnings],
+    next: [],
   }
+}
+
+function hostsNotes(served: RawConfig = {}): string[] {
+  return topologiesOf(served).some(([, topology]) => hasPrivateHosts(topology)) ? [PRIVATE_ONLY] : []
 }
 
 /** The host's own warnings, and those of `rollcall config --json`, most of which a deployed function does not log. */
 function warningsOf({ served, warnings = [] }: HostOutput, file: string): string[] {
   const general = served === undefined ? [] : functionWarnings(served, served, file)
   return [...new Set([...warnings, ...general.map(({ message }) => message)])]
-}
-
-async function readConfigFile(file: string): Promise<RawConfig | undefined> {
-  // A file that the user has named must exist.
-  return file === CONFIG && !existsSync(file) ? undefined : requireMap(await readRawConfig(file), file)
 }

@@ -2,23 +2,24 @@
 import { stringify } from 'yaml'
 import { OWN_TABLE, readDeployment, readScheduled } from '../deploy/lambda.ts'
 import { functionPart, type RawConfig } from '../deploy/function-config.ts'
+import { DEPLOY_COMMANDS } from '../shared/function-project.ts'
 import { findExistingName } from './deployment-name.ts'
+import { configForHost, functionConfigText, type HostConfig, topologiesWithRegistry } from './function-config.ts'
 import { CONFIG } from './output.ts'
 import {
   ALERT_GUIDE,
-  configForHost,
+  configNote,
   type HostOutput,
   type ProjectConfig,
   type Installation,
   jsonText,
+  mainDirectory,
   nameFunction,
   packageDirectory,
-  topologiesWithRegistry,
   withoutLiteralSecrets,
 } from './function-directory.ts'
 import { TEMPLATES } from './templates.ts'
 
-const DIRECTORY = 'rollcall-lambda'
 const SCHEDULED_NOTES = [
   'This is a scheduled controller, because the config has mode: controller and no auth.',
   'For a discovery function instead, pass --source. Or add the auth entry that rollcall token prints, and a basename to each source that lists addresses.',
@@ -31,56 +32,55 @@ const SCHEDULED_NOTES = [
  * if it cannot work on Lambda.
  */
 export function lambdaFiles(given: ProjectConfig, installation: Installation): HostOutput {
-  const { raw: written = {}, file } = given
-  const { mode } = (written['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
-  const isScheduled = mode === 'controller' && written['auth'] === undefined
+  const { raw: written, file, directory = mainDirectory('lambda') } = given
+  const isScheduled = isScheduledConfig(written)
   const { name, notes: nameNotes } = nameFunction(given, isScheduled ? 'scheduled' : 'lambda')
-  const { raw, notes } = isScheduled
-    ? { raw: written, notes: [`The config comes from ${file}.`] }
-    : functionConfig(given, name)
+  const { raw, notes, tokens } = isScheduled ? { raw: written, notes: [], tokens: [] } : functionConfig(given, name)
   const deployed = withoutLiteralSecrets(isScheduled ? { ...raw, agent: undefined } : functionPart(raw), given)
   const read = isScheduled ? readScheduled : readDeployment
   const { config, variables, warnings = [] } = read(stringify(deployed.raw), { file, env: deployed.env })
   const { cdk, functionStack, scheduledStack, stackPackages } = TEMPLATES
   const context = { ...cdk.context, config: CONFIG, name, ...(isScheduled && { subnets: [], securityGroups: [] }) }
-  const directory = {
+  const content = {
     packages: stackPackages,
     files: {
-      [CONFIG]: stringify(JSON.parse(config), { lineWidth: 0 }),
+      [CONFIG]: functionConfigText(JSON.parse(config)),
       'cdk.json': jsonText({ ...cdk, context }),
       '.gitignore': 'node_modules\ndist\n',
       ...(isScheduled ? scheduledStack : functionStack),
     },
-    notes: [
-      ...notes,
-      ...nameNotes,
-      ...deployed.notes,
-      `Change the config in ${DIRECTORY}/${CONFIG}. It is validated before each deployment.`,
-      ...(isScheduled ? SCHEDULED_NOTES : []),
-    ],
+    notes: [...notes, ...nameNotes, ...deployed.notes, configNote(directory), ...(isScheduled ? SCHEDULED_NOTES : [])],
     next: [
       ...deployed.next,
       ...variables.map(
         (each) => `aws ssm put-parameter --type SecureString --name /${name}/${each} --value "$${each}"`,
       ),
       'npx cdk bootstrap',
-      'npx cdk deploy',
+      DEPLOY_COMMANDS.lambda,
     ],
   }
   return {
-    ...packageDirectory(DIRECTORY, directory, installation),
+    ...packageDirectory(directory, content, installation),
     warnings,
+    tokens,
     ...(!isScheduled && { served: deployed.raw }),
   }
 }
 
+/** Whether a config is deployed as a scheduled controller. */
+export function isScheduledConfig({ distribution, auth }: RawConfig): boolean {
+  const { mode } = (distribution as { beam?: RawConfig } | undefined)?.beam ?? {}
+  return mode === 'controller' && auth === undefined
+}
+
 /** Only a new stack gets `alert`. An existing one may have healthy nodes that send no reports. */
-function functionConfig(given: ProjectConfig, stack: string): { raw: RawConfig; notes: string[] } {
-  const { raw, notes } = configForHost(given, { store: 'dynamodb', table: OWN_TABLE })
-  const undecided = topologiesWithRegistry(raw).filter(([, topology]) => !('alert' in topology))
-  if (undecided.length === 0) return { raw, notes }
+function functionConfig(given: ProjectConfig, stack: string): HostConfig {
+  const config = configForHost(given.raw, { store: 'dynamodb', table: OWN_TABLE })
+  const withNote = (note: string) => ({ ...config, notes: [...config.notes, `${note}: ${ALERT_GUIDE}.`] })
+  const undecided = topologiesWithRegistry(config.raw).filter(([, topology]) => !('alert' in topology))
+  if (undecided.length === 0) return config
   const exists = findExistingName(given.files, 'lambda')?.claims?.some(({ value }) => value === stack)
-  if (exists) return { raw, notes: [...notes, `For an alarm on a dead cluster, set alert: true: ${ALERT_GUIDE}.`] }
+  if (exists) return withNote('For an alarm on a dead cluster, set alert: true')
   for (const [, topology] of undecided) topology['alert'] = true
-  return { raw, notes: [...notes, `With alert: true, a dead cluster raises an alarm after 5 minutes: ${ALERT_GUIDE}.`] }
+  return withNote('With alert: true, a dead cluster raises an alarm after 5 minutes')
 }

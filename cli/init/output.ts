@@ -12,6 +12,8 @@ export interface InitOutput {
   readonly archives?: Readonly<Record<string, Uint8Array>>
   /** The files of each copied library, by its directory. `init` reports only the directory. */
   readonly libraries?: Readonly<Record<string, Readonly<Record<string, string>>>>
+  /** The one directory that has all these. If it is set, `init` reports only that. */
+  readonly directory?: string
   /** What was found, and what the user has to know. */
   readonly notes: readonly string[]
   /** The next commands. */

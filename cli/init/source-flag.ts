@@ -7,15 +7,14 @@ import { requireUsable } from '../../core/config/value-checks.ts'
 import { knownKeys } from '../../core/schema/errors.ts'
 import { functionSources } from '../config/function-warnings.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
+import type { FunctionHost } from '../shared/function-project.ts'
 import { shellWord } from '../shared/shell-word.ts'
 import { toFlowYaml } from './config-text.ts'
+import { configWith } from './function-config.ts'
 import { type Clustering, describeClustering } from './project/clustering.ts'
 import { isForProduction } from './strategies/choose.ts'
 import { strategyNamed } from './strategies/table.ts'
 import { type FoundSource, translate, withoutVariables } from './strategies/translate.ts'
-
-/** Where a discovery function runs. */
-export type FunctionHost = 'lambda' | 'worker'
 
 /** What the flag applies to. */
 interface SourceTarget {
@@ -33,16 +32,19 @@ const SCHEMAS: Readonly<Record<FunctionHost, Readonly<Record<string, unknown>>>>
 }
 const EXAMPLES = { lambda: 'ec2: { tags: { app: shop } }', worker: 'dns: { query: nodes.example.com }' }
 
-/** A config with these sources in the topology `web`. The host's generator validates their options. */
-export function configWithSources(texts: readonly string[], target: SourceTarget): RawConfig {
-  const raw = { topologies: { web: { sources: texts.map((text) => readSource(text, target)) } } }
+/** Reads the values of the flag. The host's generator validates the options of the sources. */
+export function readSources(texts: readonly string[], target: SourceTarget): RawConfig[] {
+  const sources = texts.map((text) => readSource(text, target))
+  const raw = configWith(sources)
   requireUsable({ raw, given: raw, file: SOURCE_FLAG, env: {} })
-  return raw
+  return sources
 }
 
 function readSource(text: string, { host, app }: SourceTarget): RawConfig {
   // A line that is copied from a config begins with the dash of its list.
-  const entries = [parseYaml(text, SOURCE_FLAG)].flat().flatMap((source) => Object.entries(fieldsOf(source)))
+  const entries = [parseYaml(text, SOURCE_FLAG)]
+    .flat()
+    .flatMap((source) => Object.entries(fieldsOf(source === 'registry' ? { registry: {} } : source)))
   const [[kind, given] = ['', undefined]] = entries
   // The text is not quoted, because it may contain a secret.
   if (entries.length !== 1 || !/^[\w./@-]+$/.test(kind) || typeof given !== 'object' || Array.isArray(given)) {
@@ -72,14 +74,21 @@ function canQuery(host: FunctionHost, kind: string): boolean {
 }
 
 /** For each strategy of the project, the command for a function that lists the same nodes, or why there is none. */
-export function strategyNotes(clusterings: readonly Clustering[], { host, app }: SourceTarget): string[] {
+export function strategyNotes(
+  clusterings: readonly Clustering[],
+  target: SourceTarget & { hasRegistry: boolean },
+): string[] {
+  const { host, app, hasRegistry } = target
   return clusterings.filter(isForProduction).flatMap((clustering) => {
     const found = `This project uses ${describeClustering(clustering)}.`
     const translation = clustering.evidence === 'config' ? translate(clustering) : undefined
-    if (translation === undefined) return [`${found} init cannot translate it. To name a source, pass ${SOURCE_FLAG}.`]
+    const instead = hasRegistry ? 'The registry replaces it.' : `To replace it, pass ${SOURCE_FLAG} registry.`
+    if (translation === undefined) return [`${found} init cannot translate it. ${instead}`]
     const { kind } = translation.source
+    // A cluster's DNS name is nearly always private, and the name itself does not show whether it is.
+    if (kind === 'dns') return [`${found} A function on this host cannot resolve private names. ${instead}`]
     const able = [host, 'lambda' as const].find((each) => canQuery(each, kind))
-    if (able === undefined) return [`${found} A discovery function on this host has no ${kind} source to replace it.`]
+    if (able === undefined) return [`${found} A function on this host has no ${kind} source. ${instead}`]
     const source = shellWord(`${kind}: ${toFlowYaml(optionsForFunction(translation.source))}`)
     return [
       found,

@@ -1,43 +1,48 @@
-// `rollcall init worker`: a wrangler project that deploys the discovery function to Cloudflare Workers.
+// `rollcall init worker`: a wrangler project that deploys the discovery function to Cloudflare Workers. Its build step
+// validates rollcall.yaml and converts it to JSON, which wrangler bundles with the Worker.
 import { functionPart, variablesOf } from '../deploy/function-config.ts'
-import { checkWorker, MAX_VARIABLE_BYTES } from '../deploy/worker.ts'
+import { checkWorkerConfig } from '../deploy/worker.ts'
+import { DEPLOY_COMMANDS, WRANGLER_FILE } from '../shared/function-project.ts'
+import { configForHost, functionConfigText, topologiesWithRegistry } from './function-config.ts'
 import {
   ALERT_GUIDE,
-  configForHost,
+  configNote,
   type HostOutput,
   type ProjectConfig,
   type Installation,
-  jsonText,
+  mainDirectory,
   nameFunction,
   packageDirectory,
-  topologiesWithRegistry,
   withoutLiteralSecrets,
 } from './function-directory.ts'
+import { CONFIG } from './output.ts'
 import { TEMPLATES } from './templates.ts'
 
-const DIRECTORY = 'rollcall-worker'
-// The check uses a function that wrangler calls experimental, so this pins the version that the tests use.
-const PACKAGES = { wrangler: '4.155.0' }
+/** The check uses a function that wrangler calls experimental, so this pins the version that the tests use. */
+export const WORKER_PACKAGES = { wrangler: '4.155.0' }
+
+const FREE_PLAN =
+  "Cloudflare's free plan allows 100,000 requests a day for each account, which is about ten nodes. Beyond that, no new node finds its peers."
 
 const WORKER = `import { createWorker } from 'rollcall/functions/worker'
+// check.js writes this file from rollcall.yaml.
+import config from './.wrangler/rollcall.json'
 
 export { RegistryObject } from 'rollcall/functions/worker'
-export default createWorker()
+export default createWorker({ config })
 `
 
 const CHECK = `// wrangler runs this before it deploys. With an invalid config, the Worker would respond to every request with 503.
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { RollcallError } from 'rollcall/core'
-import { checkWorker } from 'rollcall/deploy'
+import { readWorkerConfig } from 'rollcall/deploy'
 import { experimental_readRawConfig } from 'wrangler'
 
-const file = 'wrangler.toml'
-const { rawConfig } = await experimental_readRawConfig({ config: file })
+const { rawConfig } = await experimental_readRawConfig({ config: 'wrangler.toml' })
 try {
-  checkWorker(rawConfig, { file, env: process.env }, console.warn)
-  for (const [name, settings] of Object.entries(rawConfig.env ?? {})) {
-    console.log(\`checking env.\${name}\`)
-    checkWorker(settings, { file, env: process.env }, console.warn)
-  }
+  const config = await readWorkerConfig(rawConfig, { file: 'rollcall.yaml', env: process.env }, console.warn)
+  mkdirSync('.wrangler', { recursive: true })
+  writeFileSync('.wrangler/rollcall.json', JSON.stringify(config))
 } catch (error) {
   if (!(error instanceof RollcallError)) throw error
   console.error(error.message)
@@ -47,61 +52,58 @@ try {
 
 /** Generates the directory for `wrangler deploy`. Throws `config` if the config cannot work on a Worker. */
 export function workerFiles(given: ProjectConfig, installation: Installation): HostOutput {
-  const { raw, notes } = configForHost(given, { store: 'durable-object' })
+  const { directory = mainDirectory('worker') } = given
+  const { raw, notes, tokens } = configForHost(given.raw, { store: 'durable-object' })
   const deployed = withoutLiteralSecrets(functionPart(raw), given)
-  const config = variableText(deployed.raw)
-  const required = variablesOf(config)
-  const bindings = [{ name: 'REGISTRY' }]
-  const worker = { vars: { ROLLCALL_CONFIG: config }, secrets: { required }, durable_objects: { bindings } }
-  checkWorker(worker, { file: given.file, env: deployed.env })
+  const required = variablesOf(JSON.stringify(deployed.raw))
+  const settings = { secrets: { required }, durable_objects: { bindings: [{ name: 'REGISTRY' }] } }
+  checkWorkerConfig(deployed.raw, settings, { file: given.file, env: deployed.env })
   const { name, notes: nameNotes } = nameFunction(given, 'worker')
-  const settings = TEMPLATES.wrangler
-    .replace(/^name = .*/, `name = "${name}"`)
-    .replace('functions/worker.ts', 'worker.js')
-    .replace('functions/public', 'node_modules/rollcall/dist/functions/public')
-    .replace(/'''.*'''/s, () => `'''\n${config}'''`)
-  const directory = {
-    packages: PACKAGES,
+  const content = {
+    packages: WORKER_PACKAGES,
     files: {
-      'wrangler.toml': `${settings}
-# The secrets in the config. wrangler refuses to deploy while one of them is not set.
-[secrets]
-required = ${JSON.stringify(required)}
-
-[build]
-command = "node check.js"
-watch_dir = "worker.js"
-`,
+      [CONFIG]: functionConfigText(deployed.raw),
+      [WRANGLER_FILE]: settingsText(name, required),
       'worker.js': WORKER,
       'check.js': CHECK,
       '.gitignore': 'node_modules\n.wrangler\n.dev.vars*\n',
     },
     notes: [
       ...notes,
-      ...topologiesWithRegistry(raw).map(([topology]) => monitorNote(topology)),
       ...nameNotes,
       ...deployed.notes,
-      `Change the config in ${DIRECTORY}/wrangler.toml. It is validated before each deployment.`,
+      FREE_PLAN,
+      ...topologiesWithRegistry(raw).map(([topology]) => monitorNote(topology)),
+      configNote(directory),
     ],
     next: [
       ...deployed.next,
       'npx wrangler login',
       // A Worker that does not exist yet gets its secrets only from a file.
       ...required.map((each) => `printf "${each}='%s'\\n" "$${each}" >> .dev.vars`),
-      `npx wrangler deploy${required.length > 0 ? ' --secrets-file .dev.vars' : ''}`,
+      `${DEPLOY_COMMANDS.worker}${required.length > 0 ? ' --secrets-file .dev.vars' : ''}`,
     ],
   }
-  return { ...packageDirectory(DIRECTORY, directory, installation), served: deployed.raw }
+  return { ...packageDirectory(directory, content, installation), served: deployed.raw, tokens }
+}
+
+function settingsText(name: string, secrets: readonly string[]): string {
+  const settings = TEMPLATES.wrangler
+    .replace(/^name = .*/, `name = "${name}"`)
+    .replace('functions/worker.ts', 'worker.js')
+    .replace('functions/public', 'node_modules/rollcall/dist/functions/public')
+    .replace(/^\[vars\].*/ms, '')
+  return `${settings}# The secrets that rollcall.yaml uses as "\${NAME}". wrangler refuses to deploy while one of them is not set.
+[secrets]
+required = ${JSON.stringify(secrets)}
+
+[build]
+command = "node check.js"
+watch_dir = ["worker.js", "rollcall.yaml"]
+`
 }
 
 function monitorNote(topology: string): string {
   const path = `/v1/topologies/${encodeURIComponent(topology)}/health?strict`
   return `To notice a dead cluster, point an uptime monitor at ${path}: ${ALERT_GUIDE}.`
-}
-
-/** The config as JSON, indented if a variable has room for that. An apostrophe is escaped, because three of them end a string in TOML. */
-function variableText(config: object): string {
-  const escape = (text: string) => text.replaceAll("'", '\\u0027')
-  const indented = escape(jsonText(config))
-  return Buffer.byteLength(indented) <= MAX_VARIABLE_BYTES ? indented : escape(JSON.stringify(config))
 }

@@ -5,7 +5,8 @@ import { functionSourceSchemas } from '../../core/config/function-config.ts'
 import { awsSources } from '../../core/sources/aws-sources.ts'
 
 /** What to do instead of a command that needs an agent. */
-export const ASK_THE_FUNCTION = 'To see whether its cluster is connected, run rollcall status --url URL.'
+export const ASK_THE_FUNCTION =
+  'To see whether its cluster is connected, run rollcall status --url URL, or set ROLLCALL_URL.'
 
 // `rollcall serve` can also query PostgreSQL.
 const KINDS = new Set([...Object.keys(functionSourceSchemas), ...Object.keys(awsSources), 'postgres'])

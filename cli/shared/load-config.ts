@@ -5,9 +5,10 @@ import { RollcallError } from '../../core/common/error.ts'
 import { hash64 } from '../../core/common/hash.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
-import { parseWholeConfig, readRawConfig } from '../../agent/config/read.ts'
+import { parseWholeConfig } from '../../agent/config/read.ts'
 import { createLog } from '../../agent/run/log.ts'
 import { requireSelf } from '../../agent/config/node-name.ts'
+import { readCommandConfig } from './read-config.ts'
 
 /** The options of every command that reads the config. */
 export interface CommonOptions {
@@ -37,7 +38,7 @@ export interface LoadedConfig<Parsed extends Config = Config> {
 
 /** Reads the config. `parse` is for a command that needs only part of it. */
 export async function loadConfig(options: CommonOptions, parse = parseWholeConfig): Promise<LoadedConfig> {
-  const raw = await readRawConfig(options.config)
+  const raw = await readCommandConfig(options.config)
   const config = parse(raw, { file: options.config, env: process.env })
   return { config, log: createLog(logLevelOf(options, config)), digest: digestOf(raw) }
 }

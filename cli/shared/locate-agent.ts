@@ -6,16 +6,17 @@ import { RollcallError } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { findSelf } from '../../agent/config/node-name.ts'
-import { parseConfigForControl, readRawConfig } from '../../agent/config/read.ts'
+import { parseConfigForControl } from '../../agent/config/read.ts'
 import { findControl, listDefaultSockets } from './find-control.ts'
 import { ASK_THE_FUNCTION, isFunctionConfig } from './function-config.ts'
 import { type CommonOptions, digestOf } from './load-config.ts'
+import { readCommandConfig } from './read-config.ts'
 import { type AgentLocation, readStatus } from './running-agent.ts'
 
 /** Reads from the config where its agent listens. Throws `usage` if that depends on a node name that is not set. */
 export async function locateAgent({ config: file }: CommonOptions): Promise<AgentLocation> {
   const { env } = process
-  const raw = await readRawConfig(file)
+  const raw = await readCommandConfig(file)
   if (isFunctionConfig(raw, env)) {
     const fact = `${file} has no distribution, so it configures a discovery function, which has no agent.`
     throw new RollcallError('config', `${fact} ${ASK_THE_FUNCTION}`)

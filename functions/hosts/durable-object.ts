@@ -28,6 +28,14 @@ interface ObjectError {
 const ATTEMPTS = 5
 const FIRST_WAIT_MS = 100
 
+// workerd constructs the objects itself, with only the variables. They run in the Worker's bundle, and share its modules.
+let bundledConfig: string | undefined
+
+/** Gives the objects the config that the Worker was created with. */
+export function shareConfig(config: string | undefined): void {
+  bundledConfig = config
+}
+
 /**
  * The Durable Object that owns a topology and stores its leases. The Worker forwards it every request for that topology, and the object
  * runs the same app with the same config. A topology has only one such object worldwide, so a waiting caller learns of every
@@ -40,6 +48,7 @@ export class RegistryObject {
   constructor({ storage }: { storage: ObjectStorage }, env: Env) {
     this.#storage = storage
     this.#app = createEdgeApp(env, {
+      bundledConfig,
       loaders: edgeSources,
       stores: { 'durable-object': createObjectStore(storage) },
       openSaved: (log) => openObjectState(storage, log),

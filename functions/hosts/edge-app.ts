@@ -1,5 +1,6 @@
-// What the serverless hosts (Cloudflare Workers and AWS Lambda) share: they have no config file, so they read the config as JSON from the
-// `ROLLCALL_CONFIG` variable, and they log their metrics, because their instances cannot be scraped.
+// What the serverless hosts (Cloudflare Workers and AWS Lambda) share: they have no config file, so they read the config
+// as JSON from the `ROLLCALL_CONFIG` variable or their bundle, and they log their metrics, because their instances cannot
+// be scraped.
 import type { Hono } from 'hono'
 import { RollcallError } from '../../core/common/error.ts'
 import { parseFunctionConfig } from '../../core/config/function-config.ts'
@@ -27,6 +28,8 @@ export interface EdgeOptions
     | 'onCaches'
     | 'openSaved'
   > {
+  /** The config as JSON, for an environment without `ROLLCALL_CONFIG`. @default none */
+  bundledConfig?: string | undefined
   /** The schemas of the source kinds that the config may use. @default the kinds that every host supports */
   sources?: Parameters<typeof parseFunctionConfig>[2]
   /** Finds the warnings of a valid config, from its raw form. The Worker has none, to keep its bundle small. @default none */
@@ -44,14 +47,15 @@ export function createEdgeApp(env: Env, options: EdgeOptions): Hono<{ Bindings: 
     if (!(error instanceof RollcallError)) throw error
     const log = createConsoleLog('error')
     log.error({ code: error.code }, error.message)
-    return buildApp({ ...options, topologies: {}, log, guard: refuse })
+    return buildApp({ ...options, topologies: {}, log, guard: () => refuse(originOf(env, options.bundledConfig)) })
   }
 }
 
 /** Like {@link createEdgeApp}, but throws `config` if the config is invalid. */
-export function buildEdgeApp(env: Env, { sources, warningsOf, ...options }: EdgeOptions): Hono<{ Bindings: Bindings }> {
-  const origin = { file: 'ROLLCALL_CONFIG', env }
-  const raw = read(env.ROLLCALL_CONFIG)
+export function buildEdgeApp(env: Env, given: EdgeOptions): Hono<{ Bindings: Bindings }> {
+  const { sources, warningsOf, bundledConfig, ...options } = given
+  const origin = { file: originOf(env, bundledConfig), env }
+  const raw = read(env.ROLLCALL_CONFIG ?? bundledConfig)
   const { log, ...config } = parseFunctionConfig(raw, origin, sources)
   return buildApp({
     ...options,
@@ -60,6 +64,11 @@ export function buildEdgeApp(env: Env, { sources, warningsOf, ...options }: Edge
     logsFigures: true,
     log: createConsoleLog(log.level),
   })
+}
+
+/** What messages call the config. */
+function originOf(env: Env, bundledConfig: string | undefined): string {
+  return env.ROLLCALL_CONFIG === undefined && bundledConfig !== undefined ? 'The bundled config' : 'ROLLCALL_CONFIG'
 }
 
 function read(text: unknown): unknown {
@@ -73,6 +82,6 @@ function read(text: unknown): unknown {
   }
 }
 
-function refuse(): never {
-  throw problem('config', "ROLLCALL_CONFIG is invalid. See the function's log for the reason.")
+function refuse(origin: string): never {
+  throw problem('config', `${origin} is invalid. See the function's log for the reason.`)
 }

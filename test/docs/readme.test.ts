@@ -34,7 +34,7 @@ describe("with the README's config", () => {
 
   it('init worker says in one line all that is missing, and then writes the Worker', () => {
     assert.throws(() => init(workerFiles, CONFIG), { code: 'config', message: /^.*source dns.*basename: app.*$/ })
-    assert.match(init(workerFiles, WITH_BASENAME).files['rollcall-worker/wrangler.toml'], /app\.internal/)
+    assert.match(init(workerFiles, WITH_BASENAME).files['rollcall-worker/rollcall.yaml'], /app\.internal/)
   })
 
   it('init lambda writes a scheduled controller, and says in one line how to get a discovery function', () => {

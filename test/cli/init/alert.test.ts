@@ -6,9 +6,9 @@ import { lambdaFiles } from '../../../cli/init/lambda.ts'
 import { openProject } from '../../../cli/init/project/project-files.ts'
 import { workerFiles } from '../../../cli/init/worker.ts'
 import { directoryWith } from '../set-up.ts'
-import { ARCHIVE } from './projects.ts'
+import { ARCHIVE, NEW_CONFIG } from './projects.ts'
 
-const PROJECT = { raw: undefined, file: 'rollcall.yaml', env: {}, files: openProject(import.meta.dirname) }
+const PROJECT = { raw: NEW_CONFIG, file: 'rollcall.yaml', env: {}, files: openProject(import.meta.dirname) }
 const INSTALLED = { archive: ARCHIVE, runsTypeScript: true }
 
 function alertsOf(project: Partial<ProjectConfig>): readonly string[] | undefined {

@@ -4,9 +4,10 @@ import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { parse } from 'yaml'
 import { generateFunctionFiles } from '../../../cli/init/function.ts'
+import { PRIVATE_HOSTS } from '../../../core/config/registry-warnings.ts'
 import { blocks, readDocument } from '../../support/documents.ts'
 import { directoryWith } from '../set-up.ts'
-import { ARCHIVE } from './projects.ts'
+import { ARCHIVE, PHOENIX } from './projects.ts'
 
 const MIX = { 'mix.exs': 'def project, do: [app: :my_shop]' }
 const DNS = 'dns: { query: nodes.example.com }'
@@ -17,7 +18,7 @@ async function init(t, project, { host = 'lambda', ...options } = {}) {
   const file = join(directory, 'rollcall.yaml')
   const context = { directory, file, env: {}, pack: async () => ARCHIVE, ...options }
   const { files, notes, next } = await generateFunctionFiles(host, context)
-  const config = parse(files['rollcall-lambda/rollcall.yaml'] ?? files['rollcall-worker/wrangler.toml'].split("'''")[1])
+  const config = parse(files[`rollcall-${host}/rollcall.yaml`])
   return { files, config, sources: config.topologies.web?.sources, output: [...notes, ...next].join('\n') }
 }
 
@@ -44,6 +45,20 @@ describe('init with --source', () => {
     ]) {
       const { sources } = await init(t, MIX, { sources: [text] })
       assert.deepEqual(sources, [{ dns: { query: 'nodes.example.com', basename: 'my_shop' } }], text)
+    }
+  })
+
+  it('takes registry without options, and gives a config with a registry the private ranges', async (t) => {
+    for (const host of ['lambda', 'worker']) {
+      for (const sources of [['registry'], ['- registry'], ['registry:'], [DNS, 'registry: { ttl: 1m }']]) {
+        const { config, files, output } = await init(t, MIX, { host, sources })
+        assert.ok(config.topologies.web.sources.at(-1).registry.store)
+        assert.deepEqual(config.topologies.web.hosts, PRIVATE_HOSTS)
+        assert.match(files[`rollcall-${host}/rollcall.yaml`], /#.*host name or a public address.*\n +hosts:\n +- 10\./)
+        assert.match(output, /host name or a public address, add it under hosts/)
+        assert.doesNotMatch(output, /Warnings/)
+      }
+      assert.equal((await init(t, MIX, { host, sources: [DNS] })).config.topologies.web.hosts, undefined)
     }
   })
 
@@ -112,6 +127,19 @@ describe('init without --source', () => {
     }
   })
 
+  it('advises no dns source, because neither host resolves private names', async (t) => {
+    for (const project of [
+      PHOENIX,
+      projectWith('Cluster.Strategy.DNSPoll', 'query: "shop.prod", node_basename: "a"'),
+    ]) {
+      for (const host of ['lambda', 'worker']) {
+        const { output } = await init(t, { ...project, ...REGISTRY }, { host })
+        assert.match(output, /cannot resolve private names\. The registry replaces it/)
+        assert.doesNotMatch(output, /--source/)
+      }
+    }
+  })
+
   it('names a strategy that a function cannot replace', async (t) => {
     const { output } = await init(t, projectWith('Cluster.Strategy.Gossip', ''))
     assert.match(output, /Gossip.*has no gossip source/)
@@ -153,12 +181,22 @@ describe("the client's lines", () => {
   it("are in the project's language, and the same for every environment", async (t) => {
     for (const [project, pattern] of LANGUAGES) {
       const linesFor = async (flag) =>
-        (await init(t, { ...project, ...REGISTRY }, { flag })).output.split('\n\n').at(-1)
+        /^2\. .*--url "\S+/ms.exec((await init(t, { ...project, ...REGISTRY }, { flag })).output)[0]
       const lines = await linesFor('shop')
       assert.match(lines, pattern)
       assert.match(lines, /rollcall status --url "\$ROLLCALL_URL"$/)
       assert.equal(await linesFor('shop-staging'), lines)
     }
+  })
+
+  it('include the lines that a Dockerfile lacks', async (t) => {
+    const Dockerfile = 'COPY server/mix.exs ./\nRUN mix deps.get\nRUN mix release'
+    const { output } = await init(t, { 'server/mix.exs': MIX['mix.exs'], Dockerfile }, { sources: ['registry'] })
+    assert.match(output, /path: "\.\.\/rollcall-lambda\/client"/)
+    assert.match(
+      output,
+      /^ +COPY rollcall-lambda\/client \.\.\/rollcall-lambda\/client\n.*\n +COPY server\/rel rel\n.*CA certificates/m,
+    )
   })
 
   it("have the config's topology, and register only with a registry", async (t) => {

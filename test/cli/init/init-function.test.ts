@@ -1,14 +1,22 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
+import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { parse } from 'yaml'
-import { checkWorker, readDeployment, readScheduled, type WorkerSettings } from '../../../cli/deploy/index.ts'
+import {
+  checkWorker,
+  readDeployment,
+  readScheduled,
+  readWorkerConfig,
+  type WorkerSettings,
+} from '../../../cli/deploy/index.ts'
 import type { ProjectConfig } from '../../../cli/init/function-directory.ts'
 import { lambdaFiles as generateLambda } from '../../../cli/init/lambda.ts'
 import { openProject } from '../../../cli/init/project/project-files.ts'
 import { workerFiles as generateWorker } from '../../../cli/init/worker.ts'
 import tools from '../../package.json' with { type: 'json' }
-import { ARCHIVE } from './projects.ts'
+import { directoryWith } from '../set-up.ts'
+import { ARCHIVE, NEW_CONFIG } from './projects.ts'
 
 const STATIC = 'static: { nodes: [a@h] }'
 const CONTROLLER = 'distribution: { beam: { mode: controller, cookie: "${RELEASE_COOKIE}" } }'
@@ -26,17 +34,20 @@ function manyNodes(count: number): string {
   return `static: { nodes: [${Array.from({ length: count }, (_, index) => `app@host${index}`).join()}] }`
 }
 
-function variableOf(config: ReturnType<typeof given>): unknown {
-  return JSON.parse(workerFiles(config).files['rollcall-worker/wrangler.toml']?.split("'''")[1] ?? '')
-}
-
 for (const [host, filesOf] of Object.entries({ worker: workerFiles, lambda: lambdaFiles })) {
   describe(`rollcall init ${host}`, () => {
-    it('makes a token where there is no config, and writes only its hash', () => {
-      const { files, notes } = filesOf({ ...origin, raw: undefined })
-      const [, token = ''] = /ROLLCALL_TOKEN=(\S+)/.exec(notes.join('\n')) ?? []
-      const written = Object.values(files).join()
-      assert.ok(written.includes(createHash('sha256').update(token).digest('hex')) && !written.includes(token))
+    it('makes a token for the nodes and a read-only one, and writes only their hashes', () => {
+      const { files, tokens } = filesOf({ ...origin, raw: NEW_CONFIG })
+      const printed = tokens.join('\n').match(/[\w-]{43}$/gm)
+      const { auth } = parse(files[`rollcall-${host}/rollcall.yaml`])
+      assert.deepEqual(
+        auth.map(({ sha256, verbs }) => [sha256, verbs.join()]),
+        printed.map((token, index) => [
+          createHash('sha256').update(token).digest('hex'),
+          index ? 'read' : 'read,plan,register',
+        ]),
+      )
+      for (const token of printed) assert.ok(!Object.values(files).join().includes(token))
     })
 
     it('installs rollcall from the tarball in its directory', () => {
@@ -81,7 +92,7 @@ for (const [host, filesOf] of Object.entries({ worker: workerFiles, lambda: lamb
         [given('dns: { query: app.internal }'), /basename/],
         [given('registry: { store: memory }'), /\bmemory\b/],
         [given('kubernetes: { service: app }'), /kubernetes/],
-        [given(manyNodes(400)), /at most \d+ bytes/],
+        ...(host === 'lambda' ? [[given(manyNodes(400)), /at most \d+ bytes/] as const] : []),
       ] as const) {
         assert.throws(() => filesOf(config), { code: 'config', message })
       }
@@ -132,10 +143,37 @@ describe('the directory for a Worker', () => {
     assert.equal(dependencies.wrangler, tools.devDependencies.wrangler)
   })
 
-  it('keeps every string as it is, and a config that fits only without indents', () => {
-    for (const source of [`static: { name: "''' $& \\\\ é", nodes: [a@h] }`, manyNodes(300)]) {
-      assert.deepEqual(variableOf(given(source)), given(source).raw)
+  it('keeps every string as it is, and a config that no variable has room for', async (t) => {
+    for (const source of [`static: { name: "''' $& \\\\ é #", nodes: [a@h] }`, manyNodes(3_000)]) {
+      const file = join(await directoryWith(t, workerFiles(given(source)).files), 'rollcall-worker/rollcall.yaml')
+      assert.deepEqual(await readWorkerConfig({}, { file, env: {} }, assert.fail), given(source).raw)
     }
+  })
+
+  it("bundles its rollcall.yaml without an agent's cookie, and names the line of an error", async (t) => {
+    const valid = `topologies: { web: { sources: [{ ${STATIC} }] } }\r\nauth: none\r\n`
+    const directory = await directoryWith(t, {
+      'shared.yaml': `\uFEFF${valid}distribution: { beam: { cookie: hunter2 } }`,
+      'wrong.yaml': `${valid}log: { level: loud }`,
+    })
+    const read = (name) => readWorkerConfig({}, { file: join(directory, name), env: {} })
+    assert.deepEqual(await read('shared.yaml'), given(STATIC).raw)
+    await assert.rejects(read('wrong.yaml'), { code: 'config', message: /wrong\.yaml, line 3\b.*log\.level/ })
+    await assert.rejects(read('missing.yaml'), { code: 'config', message: /missing\.yaml \(ENOENT\)/ })
+  })
+
+  it('validates each environment with the config that it runs, and says where ROLLCALL_CONFIG wins', async (t) => {
+    const file = join(
+      await directoryWith(t, { 'rollcall.yaml': given('static: { nodes: "${NODES}" }').raw }),
+      'rollcall.yaml',
+    )
+    const withVariable = { vars: { ROLLCALL_CONFIG: JSON.stringify(given(STATIC).raw) } }
+    const warnings = []
+    const read = (settings) => readWorkerConfig(settings, { file, env: {} }, (message) => warnings.push(message))
+    assert.equal(await read(withVariable), null)
+    assert.match(warnings.join(), /^wrangler\.toml: ROLLCALL_CONFIG is deployed instead of .*rollcall\.yaml/)
+    await assert.rejects(read({ ...withVariable, env: { qa: {} } }), /uses NODES, .* in wrangler\.toml, env\.qa\./)
+    assert.ok(await read({ ...withVariable, env: { qa: { vars: { NODES: 'a@h' } } } }))
   })
 
   it('gets a warning if it has a Durable Object and has chosen no update strategy', () => {

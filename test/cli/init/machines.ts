@@ -1,9 +1,9 @@
 // Machines on which the printed naming lines run: each has its own interfaces, hostname and /etc/hosts.
-import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { generateFunctionFiles } from '../../../cli/init/function.ts'
+import { linesBelow } from '../../support/printed-steps.ts'
 import { directoryWith } from '../set-up.ts'
 import { ARCHIVE } from './projects.ts'
 
@@ -19,8 +19,7 @@ export async function workerNotes(t: TestContext, project: Record<string, string
 
 /** The shell lines in these notes that name the node. */
 export function namingScript(notes: string): string {
-  const [, lines] = /^In (?:rel\/env|the script).*\n((?: {2}.*\n)+)/m.exec(notes) ?? assert.fail(notes)
-  return lines.replaceAll(/^ {2}/gm, '')
+  return `${linesBelow(notes, 'In (?:rel/env|the script)').join('\n')}\n`
 }
 
 /** Arguments before a program that give it the hostname `web`, which maps to loopback as on Debian by default. */

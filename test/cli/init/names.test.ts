@@ -6,7 +6,7 @@ import { lambdaFiles } from '../../../cli/init/lambda.ts'
 import { openProject } from '../../../cli/init/project/project-files.ts'
 import { workerFiles } from '../../../cli/init/worker.ts'
 import { directoryWith } from '../set-up.ts'
-import { ARCHIVE, deployment, GLEAM, init, PHOENIX, REBAR } from './projects.ts'
+import { ARCHIVE, deployment, GLEAM, init, NEW_CONFIG, PHOENIX, REBAR } from './projects.ts'
 
 type Files = Readonly<Record<string, string>>
 
@@ -15,7 +15,7 @@ distribution: { beam: { mode: controller, cookie: "\${RELEASE_COOKIE}" } }
 topologies: { web: { sources: [{ static: { nodes: [a@h] } }] } }`)
 const mix = (app: string) => ({ 'mix.exs': `def project, do: [app: :${app}]` })
 
-async function initFunction(t: TestContext, project: Files, { generate, raw, flag }) {
+async function initFunction(t: TestContext, project: Files, { generate, raw = NEW_CONFIG, flag }) {
   const given = { raw, file: 'rollcall.yaml', env: {}, flag, files: openProject(await directoryWith(t, project)) }
   const { files, notes, next } = generate(given, { archive: ARCHIVE, runsTypeScript: true })
   return { files: files as Files, output: [...notes, ...next].join('\n') }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { parse } from 'yaml'
+import { configWith, withPrivateHosts } from '../../../cli/init/function-config.ts'
 import { type InitPlatform, generateInitFiles } from '../../../cli/init/platform.ts'
 import { type Config, parseConfig } from '../../../core/config/config.ts'
 import { freePort } from '../../support/free-ports.ts'
@@ -27,6 +28,8 @@ interface InitResult {
   readonly config: () => Config
 }
 
+/** The config that `init worker` and `init lambda` make up. */
+export const NEW_CONFIG = withPrivateHosts(configWith([{ registry: {} }]))
 export const ARCHIVE = { tag: '1.2.3-abc', file: 'rollcall-1.2.3-abc.tgz', bytes: Buffer.from('packed') }
 
 /** What `rollcall init` writes beside these files, on a machine without nodes. */

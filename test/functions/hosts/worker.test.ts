@@ -30,6 +30,16 @@ test('an isolate of a Worker takes over a late secret, a revoked token and a new
   }
 })
 
+test('a Worker runs with its bundled config, unless it has ROLLCALL_CONFIG', async (t) => {
+  t.mock.method(console, 'error', () => {})
+  const worker = createWorker({ config: JSON.parse(configWith('${HASH}')) })
+  const HASH = hashOf('the-first-token')
+  assert.match(await (await get(worker, {})).text(), /The bundled config is invalid/)
+  assert.equal((await get(worker, { HASH })).status, 200)
+  assert.equal((await get(worker, { HASH: hashOf('the-second-token') })).status, 401)
+  assert.equal((await get(worker, { HASH, ROLLCALL_CONFIG: configWith(hashOf('the-second-token')) })).status, 401)
+})
+
 test('a Worker keeps its cache when a variable changes that the config does not use', async () => {
   const worker = createWorker()
   const ROLLCALL_CONFIG = configWith(hashOf('the-first-token'))

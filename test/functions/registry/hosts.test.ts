@@ -56,7 +56,7 @@ describe('a node that registers outside the private ranges', () => {
     ['c@10.0.0.3.public.test'],
     ['c@010.0.0.3'],
     ['c@169.254.0.9'],
-  ]) {
+  ] as const) {
     it(`is in no plan, of the function or of an agent: ${node} ${more?.address.host ?? ''}`, async () => {
       const { register, plan, look } = openFunction()
       await Promise.all([register(A), register(B), register(node, more)])

@@ -33,7 +33,7 @@ export async function buildWorker(cli: string, directory: string): Promise<Worke
   const read = (pattern: RegExp) => JSON.parse(pattern.exec(toml)[1])
   return {
     code: join(cwd, 'dist'),
-    config: read(/'''(.*)'''/s),
+    config: parse(await readFile(join(cwd, 'rollcall.yaml'), 'utf8')),
     token,
     compatibilityDate: read(/^compatibility_date = (.*)/m),
     compatibilityFlags: read(/^compatibility_flags = (.*)/m),

@@ -35,7 +35,7 @@ export async function generateWorker(place: Place): Promise<GeneratedFunction> {
   const { cwd, token } = await init('worker', place)
   const deploy = ['npx', 'wrangler', 'deploy', '--dry-run', '--outdir', 'dist']
   await run(['env', 'WRANGLER_SEND_METRICS=false', ...deploy], { cwd, bin })
-  const [, config] = (await readFile(join(cwd, 'wrangler.toml'), 'utf8')).split("'''")
+  const config = JSON.stringify(parse(await readFile(join(cwd, 'rollcall.yaml'), 'utf8')))
   return { file: join(cwd, 'dist/worker.js'), config, token }
 }
 

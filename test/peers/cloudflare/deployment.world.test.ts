@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { checkWorker } from '../../../cli/deploy/index.ts'
+import { readWorkerConfig } from '../../../cli/deploy/index.ts'
 import { openProject } from '../../../cli/init/project/project-files.ts'
 import { workerFiles } from '../../../cli/init/worker.ts'
-import { ARCHIVE } from '../../cli/init/projects.ts'
+import { ARCHIVE, NEW_CONFIG } from '../../cli/init/projects.ts'
 import { directoryWith } from '../../cli/set-up.ts'
 import { startWorkerd } from '../../lab/bench/workerd.ts'
 
@@ -13,12 +13,12 @@ Object.assign(process.env, { CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND
 const { unstable_readConfig: readConfig } = await import('wrangler')
 
 test('wrangler restarts the objects of a generated project at once, so that they accept its new tokens', async (t) => {
-  const origin = { raw: undefined, file: 'rollcall.yaml', env: {}, files: openProject(import.meta.dirname) }
+  const origin = { raw: NEW_CONFIG, file: 'rollcall.yaml', env: {}, files: openProject(import.meta.dirname) }
   const { files } = workerFiles(origin, { archive: ARCHIVE, runsTypeScript: true })
-  const directory = await directoryWith(t, { 'wrangler.toml': files['rollcall-worker/wrangler.toml'] })
+  const directory = join(await directoryWith(t, files), 'rollcall-worker')
   const settings = await readConfig({ config: join(directory, 'wrangler.toml') })
   assert.equal(settings.durable_objects.code_update_strategy?.mode, 'immediate')
-  checkWorker(settings, origin, assert.fail)
+  await readWorkerConfig(settings, { file: join(directory, 'rollcall.yaml'), env: {} }, assert.fail)
 })
 
 test('on workerd, a node registers, plans, polls and leaves although the object fails each request once', async (t) => {

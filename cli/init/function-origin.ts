@@ -1,0 +1,135 @@
+// Decides which deployment `init worker` or `init lambda` writes, and where its config comes from. There are three cases:
+//
+// - A new deployment gets the config that the user supplies, or one that `init` makes up.
+// - Another name beside an existing project is a further environment (environment.ts).
+// - The name of a renamed project deploys over that function. It keeps the tokens, and by default the whole config.
+import { existsSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
+import { readRawConfig } from '../../agent/config/read.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { type RawConfig, requireMap } from '../deploy/function-config.ts'
+import { deployedConfigFile, type FunctionHost, projectIn } from '../shared/function-project.ts'
+import { ownCommand } from '../shared/own-command.ts'
+import { readCommandConfig } from '../shared/read-config.ts'
+import { findExistingName } from './deployment-name.ts'
+import { environmentConfig, environmentDirectory, withoutSharedTokens } from './environment.ts'
+import { basenameIn, configWith, withPrivateHosts } from './function-config.ts'
+import { mainDirectory, nameFunction } from './function-directory.ts'
+import { isScheduledConfig } from './lambda.ts'
+import { CONFIG } from './output.ts'
+import type { InitContext } from './platform.ts'
+import type { ProjectFiles } from './project/project-files.ts'
+import { readSources, SOURCE_FLAG } from './source-flag.ts'
+
+/** The options of `init worker` and `init lambda`. */
+export interface FunctionContext extends InitContext {
+  /** The config file. The default one need not exist. */
+  readonly file: string
+  /** Whether `file` is the value of `--config`. */
+  readonly isFileNamed?: boolean
+  /** The values of `--source`, which replace the config file. */
+  readonly sources?: readonly string[] | undefined
+}
+
+/** The config of a deployment. */
+export interface FunctionOrigin {
+  readonly raw: RawConfig
+  /** What messages call it. */
+  readonly file: string
+  readonly notes: readonly string[]
+  /** Only for a further environment: its directory. */
+  readonly directory?: string
+}
+
+/** A discovery function that the app already has. */
+interface Deployment {
+  readonly name: string
+  readonly directory: string
+}
+
+/** The host, and the app that `init` runs in. */
+interface Target extends FunctionContext {
+  readonly host: FunctionHost
+  readonly files: ProjectFiles
+  /** The app's name, if its files have one. */
+  readonly app: string | undefined
+}
+
+const REGISTRY = [{ registry: {} }]
+
+/** Throws `usage` if the deployment has a project already. */
+export async function findOrigin(target: Target): Promise<FunctionOrigin> {
+  const { host, files, directory: root } = target
+  const { name } = nameFunction(target, host)
+  const claims = findExistingName(files, host)?.claims ?? []
+  const deployments = claims.map(({ file, value = '' }) => ({ name: value, directory: dirname(file) }))
+  const production = deployments.find(({ directory }) => directory === mainDirectory(host))
+  const namesakes = deployments.filter((each) => each.name === name)
+  const namesake = namesakes.find(({ directory }) => directory.endsWith('.old')) ?? namesakes[0]
+  if (production !== undefined && namesake === undefined) return await environmentOrigin(name, production, target)
+  if (projectIn(join(root, mainDirectory(host))) !== undefined) {
+    const taken = namesakes.find(({ directory }) => !directory.endsWith('.old'))
+    throw existsError(taken?.directory ?? mainDirectory(host), host, production)
+  }
+  if (namesake !== undefined) return await replacingOrigin(namesake, target)
+  const given = await givenOrigin(target)
+  if (given === undefined) return { raw: withPrivateHosts(configWith(REGISTRY)), file: CONFIG, notes: [] }
+  return target.sources === undefined ? given : { ...given, raw: withPrivateHosts(given.raw) }
+}
+
+function existsError(directory: string, host: FunctionHost, production: Deployment | undefined): RollcallError {
+  const upgrade = `To upgrade it and keep its name, config and tokens, run: ${ownCommand()} init ${host} --upgrade`
+  const staging = production === undefined ? '' : ' For another environment, pass --app with another name.'
+  return new RollcallError('usage', `${directory} already exists.${staging} ${upgrade}`)
+}
+
+/** The config that the flags or a file ask for, if any. */
+async function givenOrigin(target: Target): Promise<FunctionOrigin | undefined> {
+  const { file, sources, host, flag, app } = target
+  if (sources !== undefined) {
+    const notes = existsSync(file) ? [`${file} is not used, because of ${SOURCE_FLAG}.`] : []
+    return { raw: configWith(readSources(sources, { host, app: flag ?? app })), file: SOURCE_FLAG, notes }
+  }
+  // A file that the user has named must exist.
+  if (file === CONFIG && !existsSync(file)) return undefined
+  return { raw: requireMap(await readRawConfig(file), file), file, notes: [`The config comes from ${file}.`] }
+}
+
+async function environmentOrigin(name: string, production: Deployment, target: Target): Promise<FunctionOrigin> {
+  const { host, app, sources, isFileNamed } = target
+  const directory = environmentDirectory(name, production)
+  const { raw, file } = await readDeployed(production, target)
+  const note = `${name} is a further environment, with its own tokens. Its nodes run the same release as those of ${production.name}.`
+  // Without --config, a config in the app's directory is the one that production was made from.
+  const own = isFileNamed && sources === undefined ? await givenOrigin(target) : undefined
+  if (own !== undefined)
+    return { ...own, raw: withoutSharedTokens(own.raw, raw), notes: [note, ...own.notes], directory }
+  const given = sources && readSources(sources, { host, app: basenameIn(raw) ?? app })
+  return { raw: environmentConfig(raw, given), file: given ? SOURCE_FLAG : file, notes: [note], directory }
+}
+
+async function replacingOrigin(deployment: Deployment, target: Target): Promise<FunctionOrigin> {
+  const given = await givenOrigin(target)
+  // A scheduled controller has a stack of its own, and no tokens.
+  const isScheduled = given !== undefined && target.host === 'lambda' && isScheduledConfig(given.raw)
+  if (isScheduled || given?.raw['auth'] !== undefined) return given
+  let deployed: Omit<FunctionOrigin, 'notes'>
+  try {
+    deployed = await readDeployed(deployment, target)
+  } catch (error) {
+    if (!(error instanceof RollcallError)) throw error
+    const warning = `WARNING: If you deploy this, the tokens of ${deployment.name} stop working. ${error.message}`
+    return { raw: configWith(REGISTRY), file: CONFIG, ...given, notes: [...(given?.notes ?? []), warning] }
+  }
+  if (given === undefined) return { ...deployed, notes: [`The config and its tokens come from ${deployed.file}.`] }
+  const { auth } = deployed.raw
+  if (auth === undefined) return given
+  return { ...given, raw: { ...given.raw, auth }, notes: [...given.notes, `The tokens come from ${deployed.file}.`] }
+}
+
+async function readDeployed({ directory }: Deployment, target: Target): Promise<Omit<FunctionOrigin, 'notes'>> {
+  const { host, directory: root } = target
+  const path = await deployedConfigFile({ directory: join(root, directory), host })
+  const file = relative(root, path)
+  return { raw: requireMap(await readCommandConfig(path), file), file }
+}

@@ -1,0 +1,216 @@
+// `init worker --upgrade` and `init lambda --upgrade`: puts the running version into a function's project. It replaces
+// only what nobody edits: the tarball, its line in package.json, and the copy of the Erlang client. The environments of
+// an app share that client, so in the app's directory it upgrades them all. Each is deployed on its own.
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fieldsOf } from '../../../agent/config/yaml.ts'
+import { RollcallError } from '../../../core/common/error.ts'
+import { yieldToLoop } from '../../../runtime/clock.ts'
+import { VERSION } from '../../../runtime/version.ts'
+import { functionWarnings } from '../../config/function-warnings.ts'
+import { functionPart } from '../../deploy/function-config.ts'
+import {
+  DEPLOY_COMMANDS,
+  deployedConfigFile,
+  findProjects,
+  type FunctionHost,
+  type FunctionProject,
+  projectIn,
+  readCdkContext,
+  readJsonFile,
+  readTextFile,
+} from '../../shared/function-project.ts'
+import { readCommandConfig } from '../../shared/read-config.ts'
+import { shellWord } from '../../shared/shell-word.ts'
+import { numberSteps, type Step } from '../../shared/steps.ts'
+import { findExistingName, nameDeployment } from '../deployment-name.ts'
+import { mainDirectory } from '../function-directory.ts'
+import type { PackageArchive } from '../package-archive.ts'
+import { openProject } from '../project/project-files.ts'
+import { section } from '../report.ts'
+import { TEMPLATES } from '../templates.ts'
+import { type FileEntry, writeFiles } from '../write-files.ts'
+import { manualEdits } from './manual-edits.ts'
+import { isOlder, versionIn } from './versions.ts'
+
+interface UpgradeOptions {
+  /** The value of `--app`, which selects one deployment. */
+  readonly flag?: string | undefined
+  readonly pack: () => Promise<PackageArchive>
+}
+
+/** A project as it is before the upgrade. */
+interface InstalledProject extends FunctionProject {
+  /** The value of `rollcall` in its package.json. */
+  readonly dependency: string
+  readonly isScheduled: boolean
+  /** A further environment uses production's client, and a scheduled controller needs none. */
+  readonly client: 'replace' | 'add' | 'none'
+}
+
+// The first version whose projects have a copy of the client.
+const FIRST_WITH_CLIENT = '0.4.0'
+
+/** Upgrades the projects of a host, and returns the lines to print. If it throws, no project has changed. */
+export async function upgradeProjects(host: FunctionHost, { flag, pack }: UpgradeOptions): Promise<string[]> {
+  const projects = selectProjects(host, flag).map(readProject)
+  const { file, bytes } = await pack()
+  if (bytes === undefined) {
+    const advice = `Run npx --package <tarball> rollcall init ${host} --upgrade instead.`
+    throw new RollcallError(
+      'usage',
+      `This rollcall has no package to upgrade with, as in the single executable. ${advice}`,
+    )
+  }
+  const edits = await Promise.all(projects.map((project) => manualEdits(project, project.isScheduled)))
+  const warnings = await Promise.all(projects.map(configWarnings))
+  const entries = projects.flatMap((project) => newFiles(project, { file, bytes }))
+  // A Ctrl-C that came meanwhile ends the command here, before anything is written.
+  await yieldToLoop()
+  writeFiles(
+    entries,
+    projects.flatMap((project) => oldPaths(project, file)),
+  )
+  return [
+    ...projects.map((project) => describeUpgrade(project, file)),
+    'The name, the config and the tokens are unchanged.',
+    // In the project itself, `npx rollcall` is the version that it has.
+    ...(projects.every(({ dependency }) => dependency === `file:${file}`) ? [newerTarballAdvice(host)] : []),
+    ...numberSteps([...edits.flat(), deployStep(projects), ...projects.map(clientStep)]),
+    '',
+    `After npm install, ${join(projects[0]?.directory ?? '', 'node_modules/rollcall/CHANGELOG.md')} says what else has changed.`,
+    ...section('Warnings:', warnings.flat()),
+  ]
+}
+
+function selectProjects(host: FunctionHost, flag: string | undefined): FunctionProject[] {
+  if (projectIn('.')?.host === host) return [{ directory: '.', host }]
+  const all = findProjects().filter((project) => project.host === host)
+  if (all.length === 0) {
+    const advice = `Run this in the directory that has ${mainDirectory(host)}, or without --upgrade for a new project.`
+    throw new RollcallError('usage', `No project of init ${host} was found here. ${advice}`)
+  }
+  if (flag === undefined) return all
+  const files = openProject('.')
+  const { name } = nameDeployment({ flag })
+  const claims = ([host, 'scheduled'] as const).flatMap((kind) => findExistingName(files, kind)?.claims ?? [])
+  const named = claims.filter(({ value }) => value === name || value === `${name}-controller`)
+  const selected = all.filter(({ directory }) => named.some(({ file }) => file.startsWith(`${directory}/`)))
+  if (selected.length > 0) return selected
+  const directories = all.map(({ directory }) => directory).join(', ')
+  throw new RollcallError('usage', `No deployment here is named ${name}. To upgrade ${directories}, remove --app.`)
+}
+
+/** Throws `usage` unless this version is known to be at least that of the project's package and client. */
+function readProject(project: FunctionProject): InstalledProject {
+  const { directory, host } = project
+  const manifest = join(directory, 'package.json')
+  const dependency = fieldsOf(readJsonFile(manifest)['dependencies'])['rollcall']
+  if (typeof dependency !== 'string')
+    throw new RollcallError('usage', `${manifest} has no rollcall under dependencies.`)
+  const version = versionIn(dependency) ?? installedVersion(directory)
+  const clientVersion = readClientVersion(directory)
+  for (const [path, own] of [
+    [manifest, version],
+    [join(directory, 'client'), clientVersion],
+  ] as const) {
+    if (own === undefined || !isOlder(VERSION, own)) continue
+    const fact = `${path} has rollcall ${own}, which is newer than this ${VERSION}.`
+    throw new RollcallError('usage', `${fact} ${newerTarballAdvice(host)}`)
+  }
+  const isScheduled = host === 'lambda' && 'subnets' in readCdkContext(directory)
+  const lacksClient = !isScheduled && isOlder(version, FIRST_WITH_CLIENT)
+  const client = clientVersion !== undefined ? 'replace' : lacksClient ? 'add' : 'none'
+  return { ...project, dependency, isScheduled, client }
+}
+
+function newerTarballAdvice(host: FunctionHost): string {
+  return `To upgrade, run init from a newer tarball: npx --package <tarball> rollcall init ${host} --upgrade`
+}
+
+/** For a dependency that names no version, such as a git URL. */
+function installedVersion(directory: string): string {
+  const file = join(directory, 'node_modules/rollcall/package.json')
+  if (existsSync(file)) return String(readJsonFile(file)['version'])
+  const advice = 'Run npm install there, or set that dependency to the version that is deployed.'
+  throw new RollcallError(
+    'usage',
+    `Cannot tell which version of rollcall ${join(directory, 'package.json')} has. ${advice}`,
+  )
+}
+
+/** Undefined if the project has no client. Throws `usage` if its `client` is something else, which must not be replaced. */
+function readClientVersion(directory: string): string | undefined {
+  const client = join(directory, 'client')
+  if (!existsSync(client)) return undefined
+  const file = join(client, 'src/rollcall.app.src')
+  const [, version] = (existsSync(file) && /\{\s*vsn\s*,\s*"(.+?)"/.exec(readTextFile(file))) || []
+  if (version !== undefined) return version
+  throw new RollcallError('usage', `${client} is not rollcall's Erlang client: ${file} names no version. Move it away.`)
+}
+
+function newFiles(
+  { directory, dependency, client }: InstalledProject,
+  archive: Required<Omit<PackageArchive, 'tag'>>,
+): FileEntry[] {
+  const manifest = join(directory, 'package.json')
+  // Only this value changes, so the file keeps its layout and its line endings.
+  const before = readFileSync(manifest, 'utf8')
+  const after = before.replace(
+    /("dependencies"\s*:\s*\{[^}]*?"rollcall"\s*:\s*)"(?:[^"\\]|\\.)*"/,
+    `$1"file:${archive.file}"`,
+  )
+  if (after === before && dependency !== `file:${archive.file}`) {
+    throw new RollcallError('usage', `Cannot edit the line of rollcall in ${manifest}. Save the file as UTF-8.`)
+  }
+  const clientFiles = client === 'none' ? [] : Object.entries(TEMPLATES.client)
+  return [
+    [join(directory, archive.file), archive.bytes],
+    ...clientFiles.map(([path, text]): FileEntry => [join(directory, 'client', path), text]),
+    [manifest, after],
+  ]
+}
+
+/** A tarball outside the project may have other users, so it stays. */
+function oldPaths({ directory, dependency }: InstalledProject, newTarball: string): string[] {
+  const [, oldTarball = newTarball] = /^(?:file:)?(?:\.\/)?([\w.-]+\.tgz)$/.exec(dependency) ?? []
+  return [...new Set([oldTarball, newTarball, 'client', 'package.json'])].map((name) => join(directory, name))
+}
+
+function describeUpgrade({ directory, dependency, client }: InstalledProject, tarball: string): string {
+  const name = directory === '.' ? 'This project' : directory
+  if (dependency === `file:${tarball}`) return `${name} already has ${tarball}, from which this command runs.`
+  const withClient = client === 'none' ? '' : ', and the client of that version'
+  return `${name} now has ${tarball} instead of ${dependency.replace(/^file:/, '')}${withClient}.`
+}
+
+/** The config is not replaced, so one that cannot be read does not stop the upgrade. */
+async function configWarnings(project: InstalledProject): Promise<string[]> {
+  if (project.isScheduled) return []
+  try {
+    const file = await deployedConfigFile(project)
+    const raw = await readCommandConfig(file)
+    return functionWarnings(functionPart(fieldsOf(raw)), raw, file).map(({ message }) => message)
+  } catch (error) {
+    if (!(error instanceof RollcallError)) throw error
+    return [error.message]
+  }
+}
+
+/** Production's directory sorts first, and is deployed last. */
+function deployStep(projects: readonly InstalledProject[]): Step {
+  const commands = projects.toReversed().map(({ directory, host }) => {
+    const deploy = `npm install && ${DEPLOY_COMMANDS[host]}`
+    return directory === '.' ? deploy : `(cd ${shellWord(directory)} && ${deploy})`
+  })
+  return section('Deploy, with the same options as before:', commands)
+}
+
+function clientStep({ directory, client }: InstalledProject): Step {
+  const path = join(directory, 'client')
+  if (client === 'none') return []
+  if (client === 'replace') return [`Build your app with the new ${path}, and restart its nodes one at a time.`]
+  return [
+    `If your app has the Erlang client, make ${path} its dependency, and copy that in your Dockerfile: clients/erlang/README.md.`,
+  ]
+}
