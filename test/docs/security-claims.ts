@@ -4,7 +4,11 @@
 /** For each attacker in the threat model of SECURITY.md, the tests that try what it cannot do. */
 export const THREATS: Readonly<Record<string, readonly string[]>> = {
   'Has a `read` or `plan` token': ['test/functions/api/app.test.ts'],
-  'Has a `register` token': ['test/functions/registry/registry.slow.test.ts', 'test/functions/http/auth.test.ts'],
+  'Has a `register` token': [
+    'test/functions/registry/registry.slow.test.ts',
+    'test/functions/registry/hosts.test.ts',
+    'test/functions/http/auth.test.ts',
+  ],
   'Is dialled by a node or controller': ['test/beam/relay.test.ts', 'test/agent/controller/boot.slow.test.ts'],
   'Controls a source': [
     'test/core/model/allowlist.test.ts',

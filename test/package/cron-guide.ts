@@ -56,7 +56,9 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     const deployGuide = await readFile(join(root, 'docs/guides/function-deploy.md'), 'utf8')
     const commands = blocks(deployGuide, 'sh').find((text) => text.includes('init worker'))
     const [check] = /^npx rollcall status .*/m.exec(commands)
-    const local = commands.replace(/^npx (wrangler|rollcall status) .*/gm, '').replace('npx rollcall', rollcall)
+    const local = commands
+      .replace(/^npx (wrangler|rollcall status) .*/gm, '')
+      .replace('npx --package "$TARBALL" rollcall', rollcall)
     await run(['env', 'npm_config_prefer_offline=true', 'sh', '-ec', local], { cwd, bin })
     // wrangler runs the check in the current directory.
     const before = process.cwd()

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { lstat, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
+import { lstat, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
@@ -98,10 +98,9 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
       itInFullRun(name, { skip: missingManagers() }, async (t) => {
         const [commands = ''] = blocks(await readDocument('README.md'), 'sh')
         const { directory, shell } = await createProject(t, manager)
-        for (const line of commands.match(/^npm .*/gm) ?? []) {
-          await shell(line.replace('git+<URL of this repository>', address))
-        }
-        await checkProject(directory)
+        await shell(commands.replace('git+<URL of this repository>', address).replace(' && npx wrangler deploy', ''))
+        assert.deepEqual(await readdir(directory), ['package.json', 'rollcall-worker'])
+        await checkProject(join(directory, 'rollcall-worker'))
       })
     }
 
