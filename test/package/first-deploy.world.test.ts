@@ -16,6 +16,7 @@ import { startEpmd } from '../peers/erlang/erlang.ts'
 import { lendPort } from '../peers/kubernetes/pod.ts'
 import { blocks, readDocument } from '../support/documents.ts'
 import { createNetwork, missingNamespaces } from '../support/namespaces.ts'
+import { linesBelow } from '../support/printed-steps.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { itInFullRun } from '../support/suites.ts'
 import { until } from '../support/until.ts'
@@ -41,16 +42,11 @@ async function init(host, { source, config }) {
   if (config !== undefined) await writeFile(join(cwd, 'rollcall.yaml'), config)
   const args = ['init', host, '--app', 'shop', ...[source ?? []].flat().flatMap((each) => ['--source', each])]
   const printed = await run(['npx', '--yes', '--package', installed.tarball, 'rollcall', ...args], { cwd, bin })
-  const commands = linesBelow(printed, 'next:').filter((line) => !line.startsWith('#'))
-  assert.ok(1 + commands.length <= 6, printed)
-  const check = commands.pop()
+  const commands = linesBelow(printed, 'Deploy the function')
+  const [check] = linesBelow(printed, 'Check the cluster')
+  assert.ok(2 + commands.length <= 6, printed)
   await run(['sh', '-ec', commands.filter((line) => !NEEDS_ACCOUNT.test(line)).join('\n')], { cwd, bin })
   return { cwd, directory: join(cwd, `rollcall-${host}`), printed, check }
-}
-
-function linesBelow(printed, heading) {
-  const [, lines] = new RegExp(`^${heading}.*\\n((?: {2}.*\\n)+)`, 'm').exec(printed) ?? assert.fail(printed)
-  return lines.trim().split(/\n +/)
 }
 
 /** Makes a new Mix project with the printed lines, and builds its release. */
@@ -165,7 +161,9 @@ describe('six commands and the printed lines connect three Elixir releases throu
 
   itInFullRun('on Lambda, with EC2 tags and a registry, as in the guide', async (t) => {
     const guide = await readDocument('docs/guides/function-deploy.md')
-    const source = [...guide.matchAll(/--source '(.*?)'/g)].map(([, each]) => each)
+    const source = Array.from(/^npx .* init lambda .*/m.exec(guide)[0].matchAll(/--source ('.*?'|\S+)/g), ([, each]) =>
+      each.replaceAll("'", ''),
+    )
     await deployToLambda(t, { source }, (url) => Promise.all([launchInstances(url), createTable(url, 'leases')]))
   })
 
@@ -185,7 +183,7 @@ describe('six commands and the printed lines connect three Elixir releases throu
     await deployToWorkers(t, { source: `dns: { query: shop.test, server: "${dnsdist.url}" }` })
   })
 
-  it('on Workers, with the registry of the quickstart', async (t) => {
+  itInFullRun('on Workers, with the registry of the quickstart', async (t) => {
     await deployToWorkers(t, { config: LOCAL_CONFIG })
   })
 })

@@ -6,7 +6,7 @@ import type { TestContext } from 'node:test'
 import { getRequestListener } from '@hono/node-server'
 import { parse } from 'yaml'
 import { createTable, CREDENTIALS } from '../peers/aws/dynamodb-table.ts'
-import { startHandler } from '../peers/aws/lambda.ts'
+import { type LambdaHost, startHandler } from '../peers/aws/lambda.ts'
 import { startMoto } from '../peers/aws/moto.ts'
 import { startCli } from '../support/cli-process.ts'
 import { serveLoopback } from '../support/loopback.ts'
@@ -88,11 +88,15 @@ export async function startFunctionUrl(
 ): Promise<string> {
   const lambda = await startHandler(code, variables)
   t.after(lambda.close)
+  return await serveFunctionUrl(t, () => lambda)
+}
 
+/** Returns a URL that invokes whichever instance is the current one. */
+export async function serveFunctionUrl(t: TestContext, current: () => Pick<LambdaHost, 'fetch'>): Promise<string> {
   async function invoke(request: Request): Promise<Response> {
     const { url, method, headers } = request
     const body = method === 'GET' ? null : await request.arrayBuffer()
-    return await lambda.fetch(url, { method, headers, body })
+    return await current().fetch(url, { method, headers, body })
   }
   const listener = getRequestListener(invoke, { overrideGlobalObjects: false })
   const { url } = await serveLoopback(t, (request, response) => void listener(request, response))

@@ -1,3 +1,4 @@
+import type { ChildProcess } from 'node:child_process'
 import { copyFile, mkdtemp, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
@@ -19,9 +20,12 @@ export interface Worker {
   readonly objectsIn?: string
   /** In the syntax of workerd's configuration. */
   readonly bindings?: readonly string[]
+  /** @default any free one */
+  readonly port?: number
 }
 
 export interface Workerd extends Child {
+  readonly process: ChildProcess
   /** The URL of each Worker, by its name. */
   readonly urls: ReadonlyMap<string, string>
 }
@@ -31,11 +35,12 @@ const REQUIRE = "import { createRequire } from 'node:module'; const require = cr
 
 /**
  * Starts workerd with Workers that are bundled as wrangler does it, without a proxy in front of it. It can only reach the loopback. See
- * https://github.com/cloudflare/workerd/blob/main/src/workerd/server/workerd.capnp.
+ * https://github.com/cloudflare/workerd/blob/main/src/workerd/server/workerd.capnp. The objects keep their data in
+ * `storage`, by default a new directory.
  */
 export async function startWorkerd(
   workers: readonly Worker[],
-  { root, directory: parent }: { root: string; directory: string },
+  { root, directory: parent, storage }: { root: string; directory: string; storage?: string },
 ): Promise<Workerd> {
   const directory = await mkdtemp(join(parent, 'workerd-'))
   const bundled = { ...WORKER_BUNDLE, write: true, banner: { js: REQUIRE } }
@@ -49,10 +54,10 @@ export async function startWorkerd(
   const services = [
     ...workers.map((worker) => serviceOf(worker, date)),
     '(name = "internet", network = (allow = ["local"]))',
-    `(name = "disk", disk = (path = ${JSON.stringify(directory)}, writable = true))`,
+    `(name = "disk", disk = (path = ${JSON.stringify(storage ?? directory)}, writable = true))`,
   ]
   const sockets = workers.map(
-    ({ name }) => `(name = "${name}", address = "127.0.0.1:0", http = (), service = "${name}")`,
+    ({ name, port = 0 }) => `(name = "${name}", address = "127.0.0.1:${port}", http = (), service = "${name}")`,
   )
   const file = join(directory, 'config.capnp')
   await writeFile(

@@ -1,0 +1,111 @@
+// Projects that released versions have written and deployed, upgraded from today's tarball.
+import assert from 'node:assert/strict'
+import { appendFile, readFile, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { after, describe, it, type TestContext } from 'node:test'
+import { VERSION } from '../../runtime/version.ts'
+import { directoryWith } from '../cli/set-up.ts'
+import { linesBelow } from '../support/printed-steps.ts'
+import { missingCommit, unpackReleased } from '../support/released-source.ts'
+import { isFull } from '../support/suites.ts'
+import { call, missingHost, openAccount, shell, versionOf } from './cloud-account.ts'
+import { installPackage } from './installed.ts'
+
+const RELEASES = { '0.3.0': '9a30122', '0.4.0': '220421c' }
+const USUAL = new Set(['0.3.0 worker', '0.4.0 lambda'])
+const CONFIGS = { worker: 'wrangler.toml', lambda: 'rollcall.yaml' }
+const NODE = 'shop@web1.example.com'
+
+const installed = await installPackage(dirname(process.execPath))
+after(installed.remove)
+
+async function edit(file: string, change: (text: string) => string): Promise<string> {
+  const text = change(await readFile(file, 'utf8'))
+  await writeFile(file, text)
+  return text
+}
+
+async function upgradeProject(t: TestContext, version: string, host: string): Promise<void> {
+  const [app, temporary] = await Promise.all([
+    directoryWith(t, { 'mix.exs': 'def project, do: [app: :shop]' }),
+    directoryWith(t),
+  ])
+  const project = join(app, `rollcall-${host}`)
+  const config = join(project, CONFIGS[host])
+  const follow = await openAccount(t, host)
+  const first = await shell(`node ${await unpackReleased(t, RELEASES[version])} init ${host}`, app)
+  const [, token] = /ROLLCALL_TOKEN=(\S+)/.exec(first)
+  // The lease must outlast the upgrade, which installs and bundles.
+  const edited = await edit(config, (text) =>
+    text
+      .replace(/(?<=^ +"?)web(?="?:)/m, 'edited')
+      .replace('"store": ', '"ttl": "1h", $&')
+      .replace(/^( +)store: dynamodb/m, '$1ttl: 1h\n$&'),
+  )
+  const [before] = await follow(
+    [`cd ${project}`, 'npm install', `npx ${host === 'worker' ? 'wrangler' : 'cdk'} deploy`],
+    app,
+  )
+  assert.equal(await versionOf(before), version)
+  const lease = { method: 'PUT', path: `edited/members/${NODE}`, body: '{"id":"before"}' }
+  assert.equal((await (await call(before, token, lease)).json()).ttlMs, 3_600_000)
+
+  const command = `npx --yes --package ${installed.tarball} rollcall init ${host} --upgrade`
+  const upgrade = () => shell(command, app, [`TMPDIR=${temporary}`])
+  const printed = await upgrade()
+  assert.equal(await readFile(config, 'utf8'), edited)
+  assert.match(await readFile(join(project, 'client/src/rollcall.app.src'), 'utf8'), new RegExp(`"${VERSION}"`))
+  assert.match(printed, /^Warnings:\n.*topologies\.edited: without hosts/m)
+
+  async function assertServes(commands: readonly string[], cwd: string, caller: string): Promise<void> {
+    const [deployed] = await follow(commands, cwd)
+    assert.deepEqual([deployed.name, await versionOf(deployed)], [before.name, VERSION])
+    const plan = { method: 'POST', path: 'edited/plan', body: '{"self":"shop@10.0.0.1","connected":[]}' }
+    const { connect } = await (await call(deployed, caller, plan)).json()
+    const { members } = await (await call(deployed, caller, { path: 'edited/members' })).json()
+    assert.deepEqual([connect.map(({ node }) => node), members.map(({ id }) => id)], [[NODE], ['before']])
+  }
+
+  // The printed lines are optional.
+  await assertServes(linesBelow(printed, 'Deploy'), app, token)
+
+  await (host === 'worker' ? addWorkerLines(printed, project) : addStackLines(printed, app))
+  assert.match(await upgrade(), /^1\. Deploy/m)
+  const steps = await shell('npx rollcall token --name second --verbs read,plan,register', project)
+  const [line] = /^ +(- )?\{.*sha256.*\n/m.exec(steps)
+  await edit(config, (text) => (host === 'worker' ? text.replace('"auth": [\n', `$&${line}`) : text + line))
+  await assertServes(linesBelow(steps, 'Deploy'), project, /^token +(\S+)/m.exec(steps)[1])
+}
+
+async function addWorkerLines(printed: string, project: string): Promise<void> {
+  assert.match(printed, /code_update_strategy\]\n +mode = "immediate"/)
+  for (const step of printed.split('\n\n')) {
+    if (/^\d\. At the end of/.test(step)) {
+      await appendFile(join(project, 'wrangler.toml'), `${linesBelow(step, 'At the end').join('\n')}\n`)
+    }
+    for (const call of /^\d\. In .*check\.js/.test(step) ? linesBelow(step, 'In') : []) {
+      await edit(join(project, 'check.js'), (text) => text.replace(call.replace(', console.warn', ''), call))
+    }
+  }
+}
+
+async function addStackLines(printed: string, app: string): Promise<void> {
+  assert.deepEqual(linesBelow(printed, 'In .*stack\\.ts'), ['const slowest = 3_500'])
+  const [diff] = linesBelow(printed, 'The function runs with yours')
+  assert.match(await shell(`set +e; ${diff}; true`, app), /^\+.*NotConnected/m)
+  await shell(linesBelow(printed, 'If you have no edits')[0], app)
+}
+
+describe('a project with an edited config keeps its name, its token and its leases', {
+  skip: installed.missing,
+  concurrency: 2,
+}, () => {
+  for (const [version, commit] of Object.entries(RELEASES)) {
+    for (const host of Object.keys(CONFIGS)) {
+      if (!isFull && !USUAL.has(`${version} ${host}`)) continue
+      it(`from init ${host} of ${version}`, { skip: missingCommit(commit) || missingHost(host) }, (t) =>
+        upgradeProject(t, version, host),
+      )
+    }
+  }
+})
