@@ -32,9 +32,10 @@ const OPTIONS: EdgeOptions = {
 }
 
 /**
- * Creates the Cloudflare Worker. It reads its config from the variable `ROLLCALL_CONFIG`, or without that from `config`,
- * which has the keys of rollcall.yaml. It sends DNS queries over HTTPS. A Durable Object serves each topology that has a
- * registry. That needs the `REGISTRY` binding for the class {@link RegistryObject}, which your program must also export.
+ * Creates the Cloudflare Worker. It reads its config from the variable `ROLLCALL_CONFIG`, or without that from
+ * `config`, which has the keys of rollcall.yaml. It sends DNS queries over HTTPS. A Durable Object serves each topology
+ * that has a registry. That needs the `REGISTRY` binding for the class {@link RegistryObject}, which your program must
+ * also export.
  *
  * @example
  * import { createWorker } from 'rollcall/functions/worker'

@@ -1,4 +1,4 @@
-// Decides which deployment `init worker` or `init lambda` writes, and where its config comes from. There are three cases:
+// Decides which deployment `init worker` or `init lambda` writes, and where its config comes from:
 //
 // - A new deployment gets the config that the user supplies, or one that `init` makes up.
 // - Another name beside an existing project is a further environment (environment.ts).

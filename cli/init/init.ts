@@ -1,7 +1,7 @@
-// `rollcall init`: writes the files that get a project started, and prints the next commands. project/ reads the project,
-// strategies/ translates its libcluster or dns_cluster config into a source, and platform.ts picks the generator.
-// Generators only return an `InitOutput`. This file writes it, after checking that nothing would be overwritten. Only
-// upgrade/ replaces files.
+// `rollcall init`: writes the files that get a project started, and prints the next commands. project/ reads the
+// project, strategies/ translates its libcluster or dns_cluster config into a source, and platform.ts picks the
+// generator. Generators only return an `InitOutput`. This file writes it, after checking that nothing would be
+// overwritten. Only upgrade/ replaces files.
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
 import { RollcallError } from '../../core/common/error.ts'

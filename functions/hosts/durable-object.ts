@@ -28,7 +28,7 @@ interface ObjectError {
 const ATTEMPTS = 5
 const FIRST_WAIT_MS = 100
 
-// workerd constructs the objects itself, with only the variables. They run in the Worker's bundle, and share its modules.
+// workerd constructs the objects itself, with only the variables. But they share the Worker's modules.
 let bundledConfig: string | undefined
 
 /** Gives the objects the config that the Worker was created with. */

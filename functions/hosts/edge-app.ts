@@ -1,6 +1,6 @@
-// What the serverless hosts (Cloudflare Workers and AWS Lambda) share: they have no config file, so they read the config
-// as JSON from the `ROLLCALL_CONFIG` variable or their bundle, and they log their metrics, because their instances cannot
-// be scraped.
+// What the serverless hosts (Cloudflare Workers and AWS Lambda) share: they have no config file, so they read the
+// config as JSON from the `ROLLCALL_CONFIG` variable or their bundle, and they log their metrics, because their
+// instances cannot be scraped.
 import type { Hono } from 'hono'
 import { RollcallError } from '../../core/common/error.ts'
 import { parseFunctionConfig } from '../../core/config/function-config.ts'

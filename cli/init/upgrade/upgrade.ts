@@ -139,7 +139,7 @@ function installedVersion(directory: string): string {
   )
 }
 
-/** Undefined if the project has no client. Throws `usage` if its `client` is something else, which must not be replaced. */
+/** Undefined if the project has no client. Throws `usage` if its `client` is something else. */
 function readClientVersion(directory: string): string | undefined {
   const client = join(directory, 'client')
   if (!existsSync(client)) return undefined
