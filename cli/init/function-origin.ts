@@ -60,6 +60,11 @@ const REGISTRY = [{ registry: {} }]
 /** Throws `usage` if the deployment has a project already. */
 export async function findOrigin(target: Target): Promise<FunctionOrigin> {
   const { host, files, directory: root } = target
+  // The rollcall.yaml here is that of a running function, whose tokens and sources no other one may have.
+  if (projectIn(root)?.host === host) {
+    const advice = "To upgrade it, pass --upgrade. For another environment, run init in your app's directory."
+    throw new RollcallError('usage', `This directory is already a project of init ${host}. ${advice}`)
+  }
   const { name } = nameFunction(target, host)
   const claims = findExistingName(files, host)?.claims ?? []
   const deployments = claims.map(({ file, value = '' }) => ({ name: value, directory: dirname(file) }))

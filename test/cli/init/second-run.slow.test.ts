@@ -58,6 +58,8 @@ for (const host of ['worker', 'lambda']) {
       for (const options of [{}, { flag: 'shop' }, { sources: ['registry'] }]) {
         await assert.rejects(init(host, options), { code: 'usage', message })
       }
+      process.chdir(main)
+      await assert.rejects(init(host, { flag: 'shop-staging' }), /already a project.*--upgrade.*your app's directory/)
     })
 
     it('keeps the config of a renamed project, or with --source its tokens, and adds no hosts', async (t) => {
