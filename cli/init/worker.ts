@@ -24,32 +24,6 @@ export const WORKER_PACKAGES = { wrangler: '4.155.0' }
 const FREE_PLAN =
   "Cloudflare's free plan allows 100,000 requests a day for each account, which is about ten nodes. Beyond that, no new node finds its peers."
 
-const WORKER = `import { createWorker } from 'rollcall/functions/worker'
-// check.js writes this file from rollcall.yaml.
-import config from './.wrangler/rollcall.json'
-
-export { RegistryObject } from 'rollcall/functions/worker'
-export default createWorker({ config })
-`
-
-const CHECK = `// wrangler runs this before it deploys. With an invalid config, the Worker would respond to every request with 503.
-import { mkdirSync, writeFileSync } from 'node:fs'
-import { RollcallError } from 'rollcall/core'
-import { readWorkerConfig } from 'rollcall/deploy'
-import { experimental_readRawConfig } from 'wrangler'
-
-const { rawConfig } = await experimental_readRawConfig({ config: 'wrangler.toml' })
-try {
-  const config = await readWorkerConfig(rawConfig, { file: 'rollcall.yaml', env: process.env }, console.warn)
-  mkdirSync('.wrangler', { recursive: true })
-  writeFileSync('.wrangler/rollcall.json', JSON.stringify(config))
-} catch (error) {
-  if (!(error instanceof RollcallError)) throw error
-  console.error(error.message)
-  process.exitCode = 2
-}
-`
-
 /** Generates the directory for `wrangler deploy`. Throws `config` if the config cannot work on a Worker. */
 export function workerFiles(given: ProjectConfig, installation: Installation): HostOutput {
   const { directory = mainDirectory('worker') } = given
@@ -64,8 +38,7 @@ export function workerFiles(given: ProjectConfig, installation: Installation): H
     files: {
       [CONFIG]: functionConfigText(deployed.raw),
       [WRANGLER_FILE]: settingsText(name, required),
-      'worker.js': WORKER,
-      'check.js': CHECK,
+      ...TEMPLATES.workerCode,
       '.gitignore': 'node_modules\n.wrangler\n.dev.vars*\n',
     },
     notes: [
