@@ -1,5 +1,6 @@
 import { Worker } from 'node:worker_threads'
 import { inspect } from 'node:util'
+import { HANG_MS } from '../../support/until.ts'
 import type { Tally } from './fuzz-loop.ts'
 
 /** An input that broke a rule of the target. */
@@ -23,8 +24,9 @@ export interface Order {
 }
 
 const SHARED_BYTES = 1024 * 1024
-// The time limit for one input on a busy machine. Most take microseconds.
-const HANG_MS = 20_000
+// The limit for one input, in CPU time of this process, so that a busy machine does not count. Most take microseconds.
+const MAX_CPU_MS = 20_000
+const WATCH_MS = 1_000
 // The memory limit of a target. All of them handle little data, so more means a leak, or one input that needs far too much.
 const MAX_HEAP_MB = 512
 
@@ -43,12 +45,14 @@ export async function runTarget(
   const head = new Int32Array(shared, 0, 2)
   const lastInput = () => Uint8Array.from(new Uint8Array(shared, head.byteLength, Atomics.load(head, 1)))
   const found = (error: string) => resolve({ error, input: lastInput() })
-  let before = 0
+  let start = { fed: 0, at: 0, cpu: process.cpuUsage() }
   const watch = setInterval(() => {
     const fed = Atomics.load(head, 0)
-    if (fed === before && fed > 0) found(`one input took more than ${HANG_MS} ms`)
-    before = fed
-  }, HANG_MS)
+    if (fed !== start.fed || fed === 0) start = { fed, at: performance.now(), cpu: process.cpuUsage() }
+    const { user, system } = process.cpuUsage(start.cpu)
+    if (user + system > MAX_CPU_MS * 1_000) found(`one input took more than ${MAX_CPU_MS} ms of CPU time`)
+    if (performance.now() - start.at > HANG_MS) found(`one input took more than ${HANG_MS} ms`)
+  }, WATCH_MS)
   worker.on('message', resolve)
   worker.on('error', (error) => found(inspect(error)))
   worker.on('exit', () => found('the thread ended before its time'))
