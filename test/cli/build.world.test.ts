@@ -158,7 +158,11 @@ test('the licences of all bundled packages are beside the built command line', a
   const sections = notices.split(/^-{80}$/m)
   for (const name of names) {
     const section = sections.find((text) => text.includes(`\n${name} `)) ?? assert.fail(`${name} has no licence`)
-    assert.match(section, /Permission is hereby granted|Permission to use, copy|Apache License/, name)
+    assert.match(
+      section,
+      /Permission is hereby granted|Permission to use, copy|Apache License|Redistribution and use/,
+      name,
+    )
   }
 })
 

@@ -171,10 +171,10 @@ topologies: { web: { sources: [{ static: { nodes: [a@127.0.0.1, b@127.0.0.1] } }
     it('pass wrangler deploy, which refuses a config that was broken later', async (t) => {
       const deploy = () => run(['npx', 'wrangler', 'deploy', '--dry-run'], { cwd: worker, bin })
       assert.match(await deploy(), /Total Upload/)
-      const file = join(worker, 'wrangler.toml')
-      const settings = await readFile(file, 'utf8')
-      t.after(() => writeFile(file, settings))
-      await writeFile(file, settings.replace('"durable-object"', '"memory"'))
+      const file = join(worker, 'rollcall.yaml')
+      const config = await readFile(file, 'utf8')
+      t.after(() => writeFile(file, config))
+      await writeFile(file, config.replace('durable-object', 'memory'))
       await assert.rejects(deploy(), /^(?=.*durable-object)(?=.*\bmemory\b)/m)
     })
 
