@@ -24,7 +24,7 @@ export interface Order {
 }
 
 const SHARED_BYTES = 1024 * 1024
-// The limit for one input, in CPU time of this process, so that a busy machine does not count. Most take microseconds.
+// The limit for one input, in CPU time of its thread, so that a busy machine does not count. Most take microseconds.
 const MAX_CPU_MS = 20_000
 const WATCH_MS = 1_000
 // The memory limit of a target. All of them handle little data, so more means a leak, or one input that needs far too much.
@@ -45,14 +45,19 @@ export async function runTarget(
   const head = new Int32Array(shared, 0, 2)
   const lastInput = () => Uint8Array.from(new Uint8Array(shared, head.byteLength, Atomics.load(head, 1)))
   const found = (error: string) => resolve({ error, input: lastInput() })
-  let start = { fed: 0, at: 0, cpu: process.cpuUsage() }
-  const watch = setInterval(() => {
-    const fed = Atomics.load(head, 0)
-    if (fed !== start.fed || fed === 0) start = { fed, at: performance.now(), cpu: process.cpuUsage() }
-    const { user, system } = process.cpuUsage(start.cpu)
-    if (user + system > MAX_CPU_MS * 1_000) found(`one input took more than ${MAX_CPU_MS} ms of CPU time`)
-    if (performance.now() - start.at > HANG_MS) found(`one input took more than ${HANG_MS} ms`)
-  }, WATCH_MS)
+  let start = { fed: 0, at: 0, cpuMs: 0 }
+
+  async function checkProgress(): Promise<void> {
+    // Node.js 22.18 has only the time of the whole process.
+    const { user, system } = await (worker.cpuUsage?.() ?? process.cpuUsage())
+    const now = { fed: Atomics.load(head, 0), at: performance.now(), cpuMs: (user + system) / 1_000 }
+    if (now.fed !== start.fed || now.fed === 0) start = now
+    if (now.cpuMs - start.cpuMs > MAX_CPU_MS) found(`one input took more than ${MAX_CPU_MS} ms of CPU time`)
+    if (now.at - start.at > HANG_MS) found(`one input took more than ${HANG_MS} ms`)
+  }
+
+  // A thread that has ended has no CPU time, and its own event has the result.
+  const watch = setInterval(() => void checkProgress().catch(() => undefined), WATCH_MS)
   worker.on('message', resolve)
   worker.on('error', (error) => found(inspect(error)))
   worker.on('exit', () => found('the thread ended before its time'))

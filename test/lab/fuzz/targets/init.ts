@@ -18,6 +18,8 @@ const REPEAT = '§'
 const FILE_LENGTH = 300_000
 // CPU time, so that other programs do not count. The slowest inputs take two seconds, and a quadratic search of such a file takes minutes.
 const BUDGET_MS = 10_000
+// Other targets run in other threads of this process. Node.js 22.18 cannot tell them apart.
+const cpuUsage = (since?) => process.threadCpuUsage?.(since) ?? process.cpuUsage(since)
 const ARCHIVE = { tag: '1', file: 'rollcall-1.tgz' }
 
 const TOPOLOGY = 'config :libcluster, topologies: [app: [strategy: Cluster.Strategy.Epmd, config: ['
@@ -75,7 +77,7 @@ export function initTarget(): Target {
       const [, file, before, unit, after] = /^(.*)\n?([^§]*)§?([^§]*)§?([^]*)/.exec(Buffer.from(input).toString())
       const text = before + unit.repeat(FILE_LENGTH / Math.max(1, unit.length)) + after
       const files = projectOf({ ...OTHER_FILES, [file]: text })
-      const startedAt = process.cpuUsage()
+      const startedAt = cpuUsage()
       const project = await readProject(files, (module) => strategyNamed(module)?.library)
       const used = choose(project.clusterings)
       const context = { files, project, archive: ARCHIVE }
@@ -85,7 +87,7 @@ export function initTarget(): Target {
         kubernetesFiles(await findWorkloads(files, project), context),
         composeFiles(await findComposeFiles(files, project), context),
       ]
-      const { user, system } = process.cpuUsage(startedAt)
+      const { user, system } = cpuUsage(startedAt)
       assert.ok(user + system < BUDGET_MS * 1_000, `${Math.round((user + system) / 1_000)} ms of CPU time`)
       if (used !== undefined) translated++
       for (const [name, written] of outputs.flatMap((output) => Object.entries(output.files))) {
