@@ -66,7 +66,7 @@ describe('the documents', () => {
     assert.ok(pages.length > 5, `${pages.length} pages`)
     const early = pages.filter(({ text }) => {
       const [before = ''] = text.split('npx rollcall')
-      return !/npm install \.\/rollcall-|npx --package |quickstart\.md#1-install-rollcall/.test(before)
+      return !/npm install \.\/rollcall-|npx --yes --package |quickstart\.md#1-install-rollcall/.test(before)
     })
     assert.deepEqual(
       early.map(({ path }) => path),

@@ -58,7 +58,7 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     const [check] = /^npx rollcall status .*/m.exec(commands)
     const local = commands
       .replace(/^npx (wrangler|rollcall status) .*/gm, '')
-      .replace('npx --package "$TARBALL" rollcall', rollcall)
+      .replace(/^npx --yes --package \S+ rollcall/m, rollcall)
     await run(['env', 'npm_config_prefer_offline=true', 'sh', '-ec', local], { cwd, bin })
     // wrangler runs the check in the current directory.
     const before = process.cwd()

@@ -79,7 +79,7 @@ async function tellStory(t: TestContext, host: string): Promise<void> {
 
   const filesBefore = await readdir(app)
   const init = guideCommand('init worker --app shop', host)
-  const printed = await shell(init, app, [`TARBALL=${installed.tarball}`, 'npm_config_yes=true'])
+  const printed = await shell(init, app, [`TARBALL=${installed.tarball}`])
   assert.deepEqual(await readdir(app), [...filesBefore, basename(project)].toSorted())
   const { readToken, token: firstToken } = tokensIn(printed)
   let nodesToken = { name: 'agents', token: firstToken }
@@ -121,7 +121,7 @@ async function tellStory(t: TestContext, host: string): Promise<void> {
   const [, advised] = /^Run this command instead:\n +(.*)/m.exec(await shell('npx rollcall token', project))
   await replaceToken(await shell(advised, project))
 
-  const stagingSteps = await shell(guideCommand('--app shop-staging', host), app, ['npm_config_yes=true'])
+  const stagingSteps = await shell(guideCommand('--app shop-staging', host), app)
   const [staging] = await follow(linesBelow(stagingSteps, 'Deploy the function'), app)
   const stagingTokens = tokensIn(stagingSteps)
   await spare.start(release, { url: staging.url, token: stagingTokens.token })
@@ -129,7 +129,7 @@ async function tellStory(t: TestContext, host: string): Promise<void> {
   assert.equal((await call(production, stagingTokens.token)).status, 401)
   assert.equal((await call(staging, nodesToken.token)).status, 401)
 
-  const variables = [`TARBALL=${await packNextVersion(t)}`, 'npm_config_yes=true']
+  const variables = [`TARBALL=${await packNextVersion(t)}`]
   const upgradeSteps = await shell(guideCommand('--upgrade', host), app, variables)
   const upgraded = await follow(linesBelow(upgradeSteps, 'Deploy'), app)
   assert.deepEqual(await Promise.all(upgraded.map(versionOf)), [NEXT_VERSION, NEXT_VERSION])
