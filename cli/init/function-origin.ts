@@ -60,8 +60,9 @@ const REGISTRY = [{ registry: {} }]
 /** Throws `usage` if the deployment has a project already. */
 export async function findOrigin(target: Target): Promise<FunctionOrigin> {
   const { host, files, directory: root } = target
-  // The rollcall.yaml here is that of a running function, whose tokens and sources no other one may have.
-  if (projectIn(root)?.host === host) {
+  const usesDefaultFile = target.sources === undefined && !target.isFileNamed && existsSync(target.file)
+  // In a project, that file is the config of a running function, whose tokens and sources no other one may have.
+  if (usesDefaultFile && projectIn(root)?.host === host) {
     const advice = "To upgrade it, pass --upgrade. For another environment, run init in your app's directory."
     throw new RollcallError('usage', `This directory is already a project of init ${host}. ${advice}`)
   }

@@ -62,6 +62,25 @@ for (const host of ['worker', 'lambda']) {
       await assert.rejects(init(host, { flag: 'shop-staging' }), /already a project.*--upgrade.*your app's directory/)
     })
 
+    it('works inside a project if the config comes from elsewhere, and shares no token with it', async (t) => {
+      await enterApp(t)
+      await init(host)
+      process.chdir(main)
+      const production = configIn('.').auth.map(({ sha256 }) => sha256)
+      writeFileSync('other.yaml', 'topologies: { web: { sources: [{ registry: {} }] } }')
+      async function assertOwnTokens(options) {
+        await init(host, options)
+        const shared = configIn(main).auth.filter(({ sha256 }) => production.includes(sha256))
+        assert.deepEqual(shared, [])
+        rmSync(main, { recursive: true })
+      }
+      await assertOwnTokens({ sources: ['registry'], flag: 'shop' })
+      await assertOwnTokens({ file: 'other.yaml', isFileNamed: true })
+      // A Worker's project from before 0.5.0 has no such file.
+      rmSync('rollcall.yaml')
+      await assertOwnTokens({ flag: 'shop-staging' })
+    })
+
     it('keeps the config of a renamed project, or with --source its tokens, and adds no hosts', async (t) => {
       await enterApp(t)
       await init(host)
