@@ -1,14 +1,14 @@
 // The snapshot: everything that an agent says about its cluster, concluded once from its facts. `status`, the page, the readiness routes, the metrics,
 // the survey, the events, `once`, `doctor` and `plan` all render it, so they cannot disagree. This directory is pure, so reading changes nothing.
 //
-// | Term          | A node or agent is so when                                                                 |
-// |---------------|--------------------------------------------------------------------------------------------|
-// | listed        | It is in the last response of a source, and none reports it as leaving (members.ts)        |
-// | member        | It is or was listed, and is not forgotten (members.ts) or retired (retired.ts)             |
-// | expected      | It is a member that should be connected: not leaving or removed, chosen in a partial mesh  |
-// | connected     | It is in the last list of connections. At a controller: in its group's mesh, not silent    |
-// | formed, ready | See formed.ts and ready.ts                                                                 |
-// | all connected | Every expected member is connected, and no listed address is unnamed                       |
+// | Term          | A node or agent is so when                                                                                      |
+// |---------------|-----------------------------------------------------------------------------------------------------------------|
+// | listed        | It is in the last response of a source, and none reports it as leaving (members.ts)                             |
+// | member        | It is or was listed, and is not forgotten (members.ts) or retired (retired.ts)                                  |
+// | expected      | It is a member that should be connected: not leaving, not removed, and chosen if the mesh is partial            |
+// | connected     | It is in the last list of connections. At a controller: in its group's mesh, and not silent                     |
+// | formed, ready | See formed.ts and ready.ts                                                                                      |
+// | all connected | Every expected member is connected, and no listed address is unnamed                                            |
 //
 // Invariant: while the connections cannot be listed, the last three rows are `unknown`, and no reader reports `unknown` as fine. verdicts.ts has what the
 // commands and routes make of them.
