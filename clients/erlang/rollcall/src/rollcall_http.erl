@@ -24,8 +24,6 @@
 %% rollcall_http_error explains the two kinds.
 -type error() :: {error | outage, Code :: atom() | binary(), unicode:chardata()}.
 
-%% The function responds from its cache within a second.
--define(TIMEOUT, 5000).
 %% Most proxies close a request without a response after a minute. The function waits for 30 s at most.
 -define(WAIT, 25000).
 %% Longer than a long poll that is retried once, with a slow name lookup. Each step has a shorter limit.
@@ -259,7 +257,7 @@ send(#{base := Base, table := Table} = Http, Kind, {Method, Path, Headers, Body}
 with_new_socket(Exchange, #{server := Server, table := Table}) ->
     Rotation = ets:lookup_element(Table, rotation, 2),
     try
-        Exchange(rollcall_http_socket:connect(Server, Rotation, ?TIMEOUT))
+        Exchange(rollcall_http_socket:connect(Server, Rotation, rollcall_schedule:response_timeout()))
     catch
         {failed, _} = Failure ->
             ets:insert(Table, {rotation, Rotation + 1}),
@@ -277,8 +275,8 @@ exchange(Socket, #{server := Server} = Http, Kind, Request) ->
             throw(Failure)
     end.
 
-timeout(wait) -> ?WAIT + ?TIMEOUT;
-timeout(_) -> ?TIMEOUT.
+timeout(wait) -> ?WAIT + rollcall_schedule:response_timeout();
+timeout(_) -> rollcall_schedule:response_timeout().
 
 %% An idle socket belongs to the table's owner, so it stays open if the call that has taken it is killed. Only one call
 %% of each kind runs at a time, and the next one closes it.

@@ -1,11 +1,13 @@
 %% @private When the client does what: one deadline for each task, and the backoffs that set them.
 %%
-%% It reads no clock and starts no timer. Times are monotonic, and all values are in ms.
+%% It reads no clock and starts no timer. Times are monotonic, and all values are in ms. A wait that can delay a
+%% recovery belongs here, where rollcall_recovery_tests holds it to the 15 s of that guarantee.
 -module(rollcall_schedule).
 
 -export([new/1, at/3, next/1, take_due/2]).
 -export([planned/2, planned_at/1, has_just_planned/2, changed/2, begin_redials/2, redialled/2, limit_redials/2]).
 -export([batch_delay/0, settle_delay/0, retry_delay/1, renewal_delay/2, renewal_retry_delay/3]).
+-export([response_timeout/0, hold_delay/0, refusal_delay/0, announcement_ttl/0]).
 -export([restart_check_delay/0, restart_delay/2, jitter/1]).
 -export_type([schedule/0, task/0]).
 
@@ -31,6 +33,14 @@
 -define(RESTART, 10).
 -define(MAX_RESTART, 3000).
 -define(STABLE, 10000).
+%% The function responds from its cache within a second.
+-define(RESPONSE, 5000).
+%% The pause between two checks of a held join.
+-define(HOLD, 3000).
+%% A node logs each wrong cookie, so it gets at most one dial in this time, unless it has restarted.
+-define(REFUSED, 5000).
+%% The announcement of a join check expires after this time, because its node may have fallen silent.
+-define(EXPIRY, 10000).
 
 -type task() :: plan | recheck | members_changed | redial | pause_end | restart_check | health | readiness.
 -record(schedule, {
@@ -111,6 +121,22 @@ batch_delay() ->
 -spec settle_delay() -> pos_integer().
 settle_delay() ->
     jitter(?SETTLE).
+
+-spec response_timeout() -> pos_integer().
+response_timeout() ->
+    ?RESPONSE.
+
+-spec hold_delay() -> pos_integer().
+hold_delay() ->
+    ?HOLD.
+
+-spec refusal_delay() -> pos_integer().
+refusal_delay() ->
+    ?REFUSED.
+
+-spec announcement_ttl() -> pos_integer().
+announcement_ttl() ->
+    ?EXPIRY.
 
 %% The time between two renewals. `Age' is that of the function's cache, which has missed any change since. If it is
 %% nearly the default polling interval, the renewal comes up to a tenth earlier.

@@ -135,7 +135,7 @@ for (const otp of releases) {
       const lab = await openLab(t, otp, { listed: [1, 2] })
       const [dying, added, ...members] = await Promise.all([3, 4, 1, 2].map((number) => lab.boot(number)))
       for (const member of members) {
-        await loadChanged(member, 'rollcall_join', ['EXPIRY, 10000', 'EXPIRY, 3600000'])
+        await loadChanged(member, 'rollcall_schedule', ['EXPIRY, 10000', 'EXPIRY, 3600000'])
         await lab.start(member, PATIENT)
       }
       await dying.evaluate(HOLD_NEXT_DIAL)
