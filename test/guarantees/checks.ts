@@ -12,7 +12,7 @@ import { MEMBERS_URL, type Report } from './setups.ts'
 
 export type Checks = ReturnType<typeof createChecks>
 
-const CRON_RUNS = 2
+export const CRON_RUNS = 2
 // The first lookup shows a change, and the third comes after any dial that followed it has timed out.
 const LOOKUPS = 3
 // Guarantee 1 allows 20 s with the TTL. These take at least that long, at 5 s for a lookup and 10 s for a renewal.

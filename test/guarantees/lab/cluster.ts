@@ -16,7 +16,7 @@ export type Cluster = Awaited<ReturnType<typeof openCluster>>
 
 const EPMD_PORT = 4369
 // A controller polls when the TTL expires, so this gives all setups the same polling interval.
-const TTL_S = 5
+export const TTL_S = 5
 const SMALL_VM = '+S 1 +sbwt none +sbwtdcpu none +sbwtdio none'.split(' ')
 const ONE_LINE_LOG = ['-kernel', 'logger', '[{handler,default,logger_std_h,#{formatter=>{logger_formatter,#{}}}}]']
 // A log line of a command, the message of a failed command, or a log line of the Erlang client.

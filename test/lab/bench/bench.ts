@@ -47,7 +47,7 @@ const GROUPS = new Map([
   ['joins', ['controller-joins', ...CLIENT_PARTS]],
 ])
 
-const USAGE = `usage: npm run bench -- [--json] [PART ...]
+const USAGE = `usage: npm run bench -- [--json] [--check] [PART ...]
 
 Measures rollcall against floors that run beside it, and prints each figure with its aim. PART is one or more of
 ${Object.keys(parts).join(', ')}; all by default. --json prints one JSON document.
@@ -56,6 +56,7 @@ The variable ROUNDS sets the number of rounds in client-joins, client-mesh and r
 SCENARIO limits recovery to the scenarios whose name contains it, and SETUP to such setups.
 CLUSTERS sets how many clusters recovery runs at once.
 Ends with 1 when a part failed; an aim that was not met is no failure.
+With --check it also ends with 1 if a round of recovery exceeds guarantee 1, or if anything was skipped.
 `
 
 interface Place {
@@ -94,13 +95,24 @@ async function main(): Promise<number> {
     await rm(directory, { recursive: true })
   }
   process.stdout.write(given.json ? `${JSON.stringify(documentOf(figures), undefined, 2)}\n` : tableOf(figures))
-  return failed.length === 0 ? 0 : 1
+  const breaches = given.check ? figures.flatMap(breachOf) : []
+  for (const breach of breaches) process.stderr.write(`${breach}\n`)
+  return failed.length === 0 && breaches.length === 0 ? 0 : 1
 }
 
-function readArguments(): { json: boolean; help: boolean; chosen: readonly string[] } | Error {
+function breachOf(figure: Figure | Skipped): string[] {
+  if ('skipped' in figure) return [`Not checked: ${figure.name}: ${figure.skipped}`]
+  return figure.isGuarantee && !isMet(figure) ? [`Beyond the guarantee: ${figure.name}: ${figure.subject}`] : []
+}
+
+function readArguments(): { json: boolean; check: boolean; help: boolean; chosen: readonly string[] } | Error {
   try {
     const { values, positionals } = parseArgs({
-      options: { json: { type: 'boolean', default: false }, help: { type: 'boolean', short: 'h', default: false } },
+      options: {
+        json: { type: 'boolean', default: false },
+        check: { type: 'boolean', default: false },
+        help: { type: 'boolean', short: 'h', default: false },
+      },
       allowPositionals: true,
     })
     const names = positionals.flatMap((name) => GROUPS.get(name) ?? name)

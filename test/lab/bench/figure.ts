@@ -9,6 +9,8 @@ export interface Figure {
   readonly unit: 'x' | 'bytes' | 'MB' | 'ms' | 'count'
   /** Undefined for a figure without an aim. */
   readonly aim?: { readonly atMost: number } | { readonly atLeast: number }
+  /** Whether the aim is a promise to users, which `--check` enforces. */
+  readonly isGuarantee?: boolean
 }
 
 /** A line for a figure that cannot be measured on this machine, with the reason. */

@@ -2,9 +2,9 @@
 // checks, it measures the time from each repair to a full mesh, and counts the healthy connections that were lost.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect } from 'node:util'
-import { type Checks, createChecks } from '../../guarantees/checks.ts'
+import { type Checks, createChecks, CRON_RUNS } from '../../guarantees/checks.ts'
 import { exceptionsOf, withoutPlatform } from '../../guarantees/exceptions.ts'
-import type { Cluster } from '../../guarantees/lab/cluster.ts'
+import { type Cluster, TTL_S } from '../../guarantees/lab/cluster.ts'
 import { buildPrograms, missingForClusters } from '../../guarantees/lab/programs.ts'
 import { addressOf, DNS_HOST, DNS_NAME } from '../../guarantees/lab/site.ts'
 import { type Cell, cellsOf, type Scenario, withCluster } from '../../guarantees/scenario.ts'
@@ -29,6 +29,8 @@ const SETTLE_MS = 3_000
 const STAGGER_MS = 3_000
 const CLUSTERS = Number(process.env.CLUSTERS ?? 16)
 const MAX_LAG_MS = 10_000
+// Guarantee 1 allows this, plus the source's TTL.
+const GUARANTEE_MS = 15_000
 
 const POLLING: Setup = {
   name: 'DNS polling',
@@ -47,6 +49,7 @@ export async function recoveryFigures(): Promise<(Figure | Skipped)[]> {
   const cells = cellsOf(scenarios, setups).filter(
     ({ scenario, setup }) => !scenario.registry || withoutPlatform(setup.name) === 'function',
   )
+  if (cells.length === 0) return [{ name: 'recovery', skipped: 'SCENARIO and SETUP match nothing that can run here' }]
   const samples = await measureAll([...cells, ...cellsOf(scenarios, [POLLING])].toSorted(byScenario))
   const samplesOf = (scenario: Scenario, setup: Setup) =>
     samples.filter((sample) => sample.scenario === scenario && sample.setup === setup)
@@ -116,15 +119,15 @@ function figuresOf({ scenario, setup }: Cell, ours: readonly Sample[], floor: re
   const [ms, floorMs] = medians('ms')
   const [lost, floorLost] = medians('lost')
   const [runs] = medians('runs')
-  const seconds = (value: number) => `${(value / 1_000).toFixed(1)} s`
   const name = `${scenario.name}, ${setup.name}`
   const exceptions = exceptionsOf({ scenario: scenario.name, setup: setup.name })
   const isExempt = exceptions.some(({ guarantee }) => guarantee === 'Recovery')
   const time: Omit<Figure, 'name' | 'floor'> = Number.isNaN(runs)
     ? { subject: seconds(ms), value: ms - floorMs, unit: 'ms', aim: isExempt ? undefined : { atMost: MAX_LAG_MS } }
-    : { subject: `run ${runs}`, value: runs, unit: 'count', aim: { atMost: 2 } }
+    : { subject: `run ${runs}`, value: runs, unit: 'count', aim: { atMost: CRON_RUNS } }
   return [
     { name: `${name}: full mesh`, floor: seconds(floorMs), ...time },
+    ...(isExempt ? [] : [{ name: `${name}: slowest round`, floor: '', isGuarantee: true, ...slowest(scenario, ours) }]),
     {
       name: `${name}: healthy connections lost`,
       subject: String(lost),
@@ -134,4 +137,19 @@ function figuresOf({ scenario, setup }: Cell, ours: readonly Sample[], floor: re
       aim: { atMost: 0 },
     },
   ]
+}
+
+/** The guarantee is for every recovery, so a median would hide a breach. */
+function slowest(scenario: Scenario, samples: readonly Sample[]): Omit<Figure, 'name' | 'floor'> {
+  if (samples[0].runs !== undefined) {
+    const runs = Math.max(...samples.map((sample) => sample.runs))
+    return { subject: `run ${runs}`, value: runs, unit: 'count', aim: { atMost: CRON_RUNS } }
+  }
+  const ms = Math.max(...samples.map((sample) => sample.ms))
+  const ttlMs = scenario.registry && !scenario.keepsDns ? 0 : TTL_S * 1_000
+  return { subject: seconds(ms), value: ms, unit: 'ms', aim: { atMost: GUARANTEE_MS + ttlMs } }
+}
+
+function seconds(ms: number): string {
+  return `${(ms / 1_000).toFixed(1)} s`
 }
