@@ -1,9 +1,11 @@
 // The guarantees, as checks that a scenario calls. Connections are judged by the nodes' own records.
 //
 // No check asserts a time, because test machines are shared. Cron gets two runs, and a service as long as any test may
-// wait. The simulator holds the agent to 15 s on its own clock, and `npm run bench -- recovery` measures real nodes.
+// wait. The simulator holds the agent to 15 s on its own clock, and rollcall_recovery_tests.erl the Erlang client.
+// `npm run bench -- recovery --check` times real nodes.
 import assert from 'node:assert/strict'
 import type { HealthDocument } from '../../core/api/documents.ts'
+import { deployLagMs } from '../../core/health/lag.ts'
 import { until } from '../support/until.ts'
 import type { Cluster } from './lab/cluster.ts'
 import { connectionsOf, peersOf } from './lab/record.ts'
@@ -13,6 +15,7 @@ import { MEMBERS_URL, type Report } from './setups.ts'
 export type Checks = ReturnType<typeof createChecks>
 
 export const CRON_RUNS = 2
+const CRON_INTERVAL_MS = 60_000
 // The first lookup shows a change, and the third comes after any dial that followed it has timed out.
 const LOOKUPS = 3
 // Guarantee 1 allows 20 s with the TTL. These take at least that long, at 5 s for a lookup and 10 s for a renewal.
@@ -229,10 +232,20 @@ export function createChecks(cluster: Cluster) {
       assert.equal(degraded, undefined)
     },
 
-    /** Guarantee 5: rollcall has logged no other warnings than these, also after some more rounds. */
+    /** Guarantee 5: rollcall has logged no other warnings than these, also once its deferred warnings are due. */
     async quietSince(earlier: readonly string[]): Promise<void> {
+      const warnings = () => [...new Set(cluster.warnings()).difference(new Set(earlier))]
+      // A deferral begins when rollcall sees the change, and the first round after its end logs the warning.
       await rounds()
-      assert.deepEqual([...new Set(cluster.warnings()).difference(new Set(earlier))], [])
+      const dueAt = Date.now() + deployLagMs(deployment.runJobs && CRON_INTERVAL_MS)
+      async function isDue(): Promise<boolean> {
+        await cluster.runJobs()
+        return Date.now() >= dueAt || warnings().length > 0
+      }
+      const intervalMs = deployment.runJobs ? CRON_INTERVAL_MS / 2 : REPORT_INTERVAL_MS
+      await until('the end of the deferral', isDue, { timeoutMs: Infinity, intervalMs })
+      await rounds()
+      assert.deepEqual(warnings(), [])
     },
 
     /** Guarantee 5: whatever connects the nodes logs this failure. The discovery function's log does not count. */

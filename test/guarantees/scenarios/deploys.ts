@@ -99,7 +99,7 @@ export const DEPLOYS: readonly Scenario[] = [
   },
   {
     name: 'scale to zero and back',
-    slowIn: ['function', 'sidecars', 'cron per node'],
+    slowIn: ['function', 'sidecars', 'cron', 'cron per node'],
     nodes: [1, 2],
     policy: { minPeers: 0 },
     async run(cluster, expect, { isCentral }) {
