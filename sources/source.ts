@@ -107,3 +107,6 @@ export async function observe<Options>(
     return { source: context.source, at: context.now(), outcome: 'failed', error: describeError(error) }
   }
 }
+
+/** A loader for each of these kinds of source, so that a map that lacks a new kind does not compile. */
+export type LoadersOf<Kind extends string> = Readonly<Record<Kind, () => Promise<Source<unknown>>>>

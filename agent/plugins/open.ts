@@ -15,7 +15,7 @@ import { isPlugin } from '../../core/sources/custom.ts'
 import { portableSources } from '../../sources/portable.ts'
 import { withRedaction } from '../../sources/shared/redacted-source.ts'
 import { transports } from '../../sources/shared/transports.ts'
-import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
+import { fetchFor, type LoadersOf, type Source, type SourceContext } from '../../sources/source.ts'
 import type { Log } from '../../runtime/log.ts'
 import { type Clock, systemClock } from '../../runtime/clock.ts'
 import { createPluginLog } from '../../runtime/emit-event.ts'
@@ -24,7 +24,7 @@ import { createLookup, type LookupFunction, poll, requireObservation } from '../
 import type { FunctionSource } from './function/source.ts'
 
 /** The sources that an agent can query, by kind. Each call loads the code and gives a new source with its own state. */
-export const allSources: Readonly<Record<SourceKind, () => Promise<Source<unknown>>>> = {
+export const allSources: LoadersOf<SourceKind> = {
   ...portableSources,
   function: async () => (await import('./function/source.ts')).createFunctionSource(),
   exec: async () => (await import('./exec.ts')).execSource,

@@ -53,7 +53,9 @@ export function describeSources(): Readonly<Record<keyof typeof sourceSchemas, S
   }
 }
 
+/** The kinds of source that a Worker can query. */
+export type EdgeKind = Exclude<keyof typeof functionSourceSchemas, 'registry' | 'none'>
 /** The kinds of source that need only HTTP or DNS, so that a serverless discovery function can query them too. */
-export type PortableKind = Exclude<keyof typeof functionSourceSchemas | keyof typeof awsSources, 'registry' | 'none'>
+export type PortableKind = EdgeKind | keyof typeof awsSources
 /** The kinds of source that an agent can query. */
 export type SourceKind = Exclude<keyof typeof sourceSchemas, 'registry' | 'none'>

@@ -4,10 +4,10 @@
 // the parts that import `pg` or an AWS client are hidden from bundlers. If those packages were installed for another
 // purpose, they would add megabytes to such a program, or stop its build for a browser.
 import { RollcallError } from '../../core/common/error.ts'
+import type { PortableKind } from '../../core/config/source-kinds.ts'
 import { dnsTransports, hasSystemDns } from '../../sources/shared/dns-transports.ts'
-import type { Source } from '../../sources/source.ts'
+import type { LoadersOf, Source } from '../../sources/source.ts'
 import { staticSource } from '../../sources/static.ts'
-import type { SourceLoaders } from '../cache/cached-source.ts'
 import { description, pageRoutes } from '../routes/host-routes.ts'
 import { builtInStores } from '../stores/built-in.ts'
 import type { Stores } from '../stores/store.ts'
@@ -15,7 +15,7 @@ import type { AppOptions } from './options.ts'
 import type * as Unbundled from './unbundled.ts'
 
 /** The same kinds of source as in `portableSources`. */
-export const defaultLoaders: SourceLoaders = {
+export const defaultLoaders: LoadersOf<PortableKind> = {
   static: async () => staticSource,
   dns: async () => (await import('../../sources/dns/source.ts')).dnsSource,
   http: async () => (await import('../../sources/http.ts')).createHttpSource(),
@@ -48,7 +48,7 @@ function fetchTrusting(caFile: string): typeof fetch {
   }
 }
 
-async function loadSource(kind: 'ec2' | 'cloudmap'): Promise<Source<unknown>> {
+async function loadSource(kind: PortableKind): Promise<Source<unknown>> {
   const { portableSources } = await loadUnbundled(describeMissing(`${kind} source`, 'loaders: portableSources'))
   return await portableSources[kind]()
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { parseConfig } from '../../../core/index.ts'
 import { createApp, createMinimalApp, createReadOnlyApp, portableSources, stores } from '../../../functions/index.ts'
-import { defaultLoaders, defaultStores } from '../../../functions/library/defaults.ts'
+import { defaultStores } from '../../../functions/library/defaults.ts'
 import { createMemoryLog } from '../../support/scripted.ts'
 import { certificateFiles, serveTls, withoutTls } from '../../support/tls-servers.ts'
 import { HANG_MS } from '../../support/until.ts'
@@ -23,8 +23,7 @@ describe('createApp with only a config', () => {
     for (const path of ['/', '/status.css', '/openapi.json']) assert.equal((await app.request(path)).status, 200, path)
   })
 
-  it('has every source of portableSources and every store of stores', () => {
-    assert.deepEqual(Object.keys(defaultLoaders), Object.keys(portableSources))
+  it('has every store of stores', () => {
     assert.deepEqual(Object.keys(defaultStores), Object.keys(stores))
   })
 
