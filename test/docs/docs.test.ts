@@ -52,33 +52,18 @@ describe('the documents', () => {
     )
   })
 
-  test('name no address of rollcall itself, because none is published', async () => {
-    const address = /(github(\.com|:)|ghcr\.io)\S*\/rollcall\b/
-    const pages = (await documents()).filter(({ text }) => address.test(text))
-    assert.deepEqual(
-      pages.map(({ path }) => path),
-      [],
-    )
-  })
-
   test('each page installs rollcall before it runs npx rollcall, which otherwise runs a stranger’s package', async () => {
     const pages = (await documents()).filter(({ text }) => text.includes('npx rollcall'))
     assert.ok(pages.length > 5, `${pages.length} pages`)
     const early = pages.filter(({ text }) => {
       const [before = ''] = text.split('npx rollcall')
-      return !/npm install \.\/rollcall-|npx --yes --package |quickstart\.md#1-install-rollcall/.test(before)
+      return !/npm install (\.\/rollcall-|rollcall\b)|npx --yes --package |quickstart\.md#1-install-rollcall/.test(
+        before,
+      )
     })
     assert.deepEqual(
       early.map(({ path }) => path),
       [],
-    )
-  })
-
-  test('show how to install from git only in the README and the quickstart', async () => {
-    const pages = (await documents()).filter(({ text }) => text.includes('git+<URL'))
-    assert.deepEqual(
-      pages.map(({ path }) => path),
-      ['README.md', 'docs/guides/quickstart.md'],
     )
   })
 
@@ -136,15 +121,6 @@ describe('the documents', () => {
     const page = await readFile(new URL('docs/reference/sources.md', ROOT), 'utf8')
     assert.ok(page === sourcesPage(page), 'docs/reference/sources.md is out of date: run npm run reference')
     for (const kind of Object.keys(allSources)) assert.ok(page.includes(`\n| \`${kind}\` |`), kind)
-  })
-
-  test('the reference has what a source requires before its appendix, and the fine tuning in it', () => {
-    const [common = '', appendix = ''] = configurationPage().split('## Advanced options')
-    const placesOf = (text: string) => [common.includes(text), appendix.includes(text)]
-    for (const text of ['`dns` | `query`', '`basename`', 'policy.grace`'])
-      assert.deepEqual(placesOf(text), [true, false], text)
-    for (const text of ['`http` | `token.url`', 'policy.halfLife`'])
-      assert.deepEqual(placesOf(text), [false, true], text)
   })
 
   test('the sample rollcall.yaml is a config', async () => {

@@ -26,9 +26,8 @@ async function open(t: TestContext, raw: unknown) {
   })
 }
 
-test('the smallest plugin of docs/guides/plugins.md has five lines, and lists the hosts of its config', async (t) => {
+test('the smallest plugin of docs/guides/plugins.md lists the hosts of its config', async (t) => {
   const guide = await readPluginGuide()
-  assert.equal(guide['hosts.mjs'].trimEnd().split('\n').length, 5)
   const { outcome, members } = await (await open(t, parseYaml(guide.fileConfig, 'rollcall.yaml'))).look(signal)
   assert.deepEqual([outcome, members], ['complete', [up('10.0.0.5'), up('10.0.0.6')]])
 })

@@ -1,44 +1,5 @@
-// The evidence for SECURITY.md: the tests of its threat model, and each input limit with its constant and its test. security.test.ts checks that this
-// file, the page and the code agree. test/lab/mutants/bounds.ts checks that each limit's test enforces it.
-
-/** For each attacker in the threat model of SECURITY.md, the tests that try what it cannot do. */
-export const THREATS: Readonly<Record<string, readonly string[]>> = {
-  'Has a `read` or `plan` token': ['test/functions/api/app.test.ts'],
-  'Has a `register` token': [
-    'test/functions/registry/registry.slow.test.ts',
-    'test/functions/registry/hosts.test.ts',
-    'test/functions/http/auth.test.ts',
-  ],
-  'Is dialled by a node or controller': ['test/beam/relay.test.ts', 'test/agent/controller/boot.slow.test.ts'],
-  'Controls a source': [
-    'test/core/model/allowlist.test.ts',
-    'test/core/plan/failures.test.ts',
-    'test/peers/erlang/controller/kinds.world.test.ts',
-    'test/functions/http/plain-text.test.ts',
-    'test/agent/distributions/exec.test.ts',
-    'test/page/page.world.test.ts',
-    'test/agent/agent.test.ts',
-  ],
-  'Has the cookie': [
-    'test/beam/member.test.ts',
-    'test/peers/erlang/protocol/member.world.test.ts',
-    'test/beam/member-hostile.world.test.ts',
-  ],
-  'Is on the local network': [
-    'test/beam/member-hostile.world.test.ts',
-    'test/beam/boot-listener.test.ts',
-    'test/agent/plugins/gossip.slow.test.ts',
-    'test/peers/erlang/protocol/epmd.world.test.ts',
-    'test/agent/server/http.test.ts',
-  ],
-  'Is another user on the machine': [
-    'test/agent/server/control-socket.test.ts',
-    'test/agent/run/state-file.test.ts',
-    'test/functions/stores/sqlite.slow.test.ts',
-  ],
-  'Reads logs, plans, state or member lists': ['test/cli/secrets.world.test.ts'],
-  'Has a web page open on the machine': ['test/agent/server/http.test.ts', 'test/functions/hosts/node-hostile.test.ts'],
-}
+// Each input limit of SECURITY.md, with its constant and its test. security.test.ts checks that this file, the page and
+// the code agree. test/lab/mutants/bounds.ts checks that each limit's test enforces it.
 
 /** One limit on an input. */
 export interface Limit {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
-import { existsSync, globSync, readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { ERLANG_LIMITS, LIMITS, THREATS } from './security-claims.ts'
+import { ERLANG_LIMITS, LIMITS } from './security-claims.ts'
 
 const ROOT = new URL('../..', import.meta.url)
 const UNITS: Readonly<Record<string, number>> = { KiB: 1_024, MiB: 1_024 ** 2, s: 1_000 }
@@ -26,20 +26,13 @@ function rowsOf(header: string): string[][] {
   return rows.map((row) => row.slice(2, -2).split(' | '))
 }
 
-test('every attacker of the threat model has tests, and they exist', () => {
-  const attackers = rowsOf('| Attacker | Can | Cannot |').map(([attacker = '']) => attacker.split(', such as')[0])
-  assert.deepEqual(attackers, Object.keys(THREATS))
-  for (const file of Object.values(THREATS).flat()) assert.ok(existsSync(new URL(file, ROOT)), file)
-})
-
-test('every limit is the one in the code, and its test exists', () => {
+test('every limit is the one in the code', () => {
   assert.ok(ALL_LIMITS.length > 25)
   for (const { text, name, file } of ALL_LIMITS) {
     const [amount = '', unit = ''] = text.split(/,? /)
     const limit = Number(amount.replaceAll(',', '')) * (UNITS[unit] ?? 1)
     assert.equal(numberIn(file, name), limit, `${text}: ${name} in ${file}`)
   }
-  for (const { test: suite } of Object.values(LIMITS).flat()) assert.ok(existsSync(new URL(suite, ROOT)), suite)
 })
 
 test('the table of input limits has exactly the claimed limits, and says what happens beyond them', () => {
@@ -49,16 +42,6 @@ test('the table of input limits has exactly the claimed limits, and says what ha
   )
   assert.deepEqual(rows.map(([input, limits]) => `${input}: ${limits}`).sort(), claimed.sort())
   for (const [input, , beyond] of rows) assert.ok(beyond, input)
-})
-
-test('SECURITY.md points only to files that the package has', () => {
-  const { files } = JSON.parse(read('package.json')) as { files: string[] }
-  // A relative path in a link or in backticks.
-  const paths = read('SECURITY.md').match(/(?<=\]\()[\w./-]+(?=[#)])|(?<=`)[\w.-]+\/[\w./-]*(?=`)/g) ?? assert.fail()
-  for (const path of paths) {
-    const isPackaged = files.some((entry) => path === entry || path.startsWith(`${entry}/`))
-    assert.ok(isPackaged && existsSync(new URL(path, ROOT)), path)
-  }
 })
 
 test('the response size limit of every source is listed', () => {

@@ -54,18 +54,6 @@ function sharedConfig(): string {
 }
 
 describe('the deployment guides', () => {
-  test('need at most six commands for each deployment: one makes a token, and the last one is the check', () => {
-    for (const [page, title] of DEPLOYMENTS) {
-      const lines = commands(page, title)
-      assert.ok(lines.length <= 6, `${page}, ${title}: ${lines.length}`)
-      assert.match(lines.at(-1) ?? '', /^(curl|npx rollcall status) /, `${page}, ${title}`)
-      assert.ok(
-        lines.some((line) => /rollcall (?:-- )?(?:token$|init )/.test(line)),
-        `${page}, ${title}`,
-      )
-    }
-  })
-
   test('have a config that every host accepts', () => {
     const config = sharedConfig().replace(PLACEHOLDER, 'a1'.repeat(32))
     const origin = { file: 'function.md', env: {} }

@@ -98,7 +98,7 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
       itInFullRun(name, { skip: missingManagers() }, async (t) => {
         const [commands = ''] = blocks(await readDocument('README.md'), 'sh')
         const { directory, shell } = await createProject(t, manager)
-        await shell(commands.replace('git+<URL of this repository>', address).replace(' && npx wrangler deploy', ''))
+        await shell(commands.replace(/git\+(<.*>|\S+)/, address).replace(' && npx wrangler deploy', ''))
         assert.deepEqual(await readdir(directory), ['package.json', 'rollcall-worker'])
         await checkProject(join(directory, 'rollcall-worker'))
       })
