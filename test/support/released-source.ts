@@ -10,8 +10,11 @@ const ROOT = join(import.meta.dirname, '../..')
 
 /** Whether to skip a test that needs this commit, as {@link missingPrograms}. */
 export function missingCommit(commit: string): string | false {
-  const hasHistory = () => spawnSync('git', ['cat-file', '-e', commit], { cwd: ROOT }).status === 0
-  return missingPrograms('git', 'tar') || (!hasHistory() && `needs the commit ${commit}: run git fetch --unshallow`)
+  const missing = missingPrograms('git', 'tar')
+  if (missing || spawnSync('git', ['cat-file', '-e', commit], { cwd: ROOT }).status === 0) return missing
+  const line = `needs the commit ${commit}: run git fetch --unshallow`
+  if (process.env.PEERS === 'required') throw new Error(`PEERS=required, and this test ${line}`)
+  return line
 }
 
 /** Unpacks the released source beside today's packages, and returns its entry. */
