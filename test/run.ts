@@ -1,8 +1,7 @@
 // The runner behind `npm test` and its siblings: node test/run.ts STEP... [--full]
 // It runs the steps in order, and stops at the first that fails.
 import { spawnSync } from 'node:child_process'
-import { globSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { globSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { pack } from './package/installed.ts'
@@ -61,11 +60,7 @@ function runQuickTests(files: readonly string[], { concurrency }: { concurrency:
 
 async function runWorldTests(): Promise<boolean> {
   console.log('Packing the package...')
-  const directory = mkdtempSync(join(tmpdir(), 'rollcall-packed-'))
-  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
-  const { tarball, cli } = await pack(directory)
-  process.env.PACKED_TARBALL = tarball
-  process.env.BUILT_CLI = cli
+  process.env.BUILT_CLI = (await pack()).cli
 
   console.log('Running the tests with real programs...')
   const last = isFull ? LAST_IN_FULL_RUN : []

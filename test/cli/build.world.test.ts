@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { readdir, readFile, writeFile } from 'node:fs/promises'
+import { cp, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { gzipSync } from 'node:zlib'
 import { build } from 'esbuild'
+import { pack } from '../package/installed.ts'
 import { assertBelowCeiling } from '../support/bundle-ceilings.ts'
 import { runCli, startCli } from '../support/cli-process.ts'
 import { IDLE, directoryWith } from './set-up.ts'
@@ -43,7 +44,7 @@ const cwd = await directoryWith({ after }, FILES)
 const bin = join(cwd, 'dist/agent/cli.js')
 const BUILT = { cwd, program: [process.execPath, bin], env: { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b' } }
 const rollcall = (...args: string[]) => runCli(args, BUILT)
-before(() => run(process.execPath, [join(ROOT, 'scripts/build.ts'), join(cwd, 'dist')]))
+before(async () => await cp((await pack()).dist, join(cwd, 'dist'), { recursive: true }))
 
 /** The code that is loaded with `file`: the file itself and its static imports, recursively. */
 async function codeOf(file: string, seen = new Set<string>()): Promise<string> {

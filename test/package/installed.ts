@@ -1,10 +1,12 @@
 import { execFile } from 'node:child_process'
+import { hash } from 'node:crypto'
 import { cp, mkdir, mkdtemp, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import manifest from '../../package.json' with { type: 'json' }
+import { buildOnce } from '../support/shared-build.ts'
 import type { Command } from './command.ts'
 import type { PromisedNode } from './nodes.ts'
 
@@ -89,21 +91,21 @@ export async function run(command: readonly [string, ...string[]], { cwd, bin }:
 }
 
 /**
- * Installs the packed package and the types of Node.
+ * Returns a copy of a project with the packed package and the types of Node.
  * `bin` has the oldest supported `node`, which every dependency must accept.
  */
 export async function installPackage(bin: string): Promise<Installed> {
   const top = await mkdtemp(join(tmpdir(), 'rollcall-package-'))
   const remove = () => rm(top, { recursive: true, force: true })
   try {
-    // test/run.ts packs once for all test files.
-    const tarball = process.env.PACKED_TARBALL ?? (await pack(top)).tarball
+    const { tarball } = await pack()
+    const { consumer, missing } = await buildOnce(`installed-${hash('sha1', bin)}`, (cwd) =>
+      install(tarball, { cwd, bin }),
+    )
     const directory = join(top, 'consumer')
-    await mkdir(directory)
-    await writeFile(join(directory, 'package.json'), '{ "private": true, "type": "module" }')
-    const types = `@types/node@${manifest.devDependencies['@types/node']}`
-    const installing = run(['npm', 'install', '--engine-strict', ...QUICK, tarball, types], { cwd: directory, bin })
-    const missing = await installing.then(() => false as const, unreachable)
+    await execute('cp', ['-a', consumer, directory])
+    // The project's manifest has the tarball's relative path.
+    await symlink(dirname(tarball), join(top, 'package'))
     return {
       directory,
       root: join(directory, 'node_modules/rollcall'),
@@ -118,13 +120,24 @@ export async function installPackage(bin: string): Promise<Installed> {
   }
 }
 
+async function install(tarball: string, options: RunOptions) {
+  await writeFile(join(options.cwd, 'package.json'), '{ "private": true, "type": "module" }')
+  const types = `@types/node@${manifest.devDependencies['@types/node']}`
+  const installing = run(['npm', 'install', '--engine-strict', ...QUICK, tarball, types], options)
+  return { consumer: options.cwd, missing: await installing.then(() => false as const, unreachable) }
+}
+
 /** The command of the package, run by a given Node, as npm links it. */
 export function commandOf({ directory }: Installed, { bin }: PromisedNode): Command {
   return { program: () => [join(bin, 'node'), join(directory, 'node_modules/.bin/rollcall')] }
 }
 
-/** Builds and packs a copy of the sources in the directory `top`, so that the checkout does not change. */
-export async function pack(top: string): Promise<{ tarball: string; cli: string }> {
+/** Builds and packs a copy of the sources, so that the checkout does not change. All tests of a run share it. */
+export function pack(): ReturnType<typeof packCopy> {
+  return buildOnce('package', packCopy)
+}
+
+async function packCopy(top: string): Promise<{ tarball: string; cli: string; dist: string }> {
   const checkout = join(top, 'checkout')
   const filter = (path: string) => !/(infra.aws|examples.[\w-]+).(node_modules|dist)$/.test(path)
   for (const name of [...SOURCES, ...PUBLISHED])
@@ -135,7 +148,11 @@ export async function pack(top: string): Promise<{ tarball: string; cli: string 
   }
   await symlink(join(ROOT, 'node_modules'), join(checkout, 'node_modules'))
   await run(['npm', 'pack', '--pack-destination', top], { cwd: checkout, bin: dirname(process.execPath) })
-  return { tarball: join(top, `rollcall-${manifest.version}.tgz`), cli: join(checkout, manifest.bin.rollcall) }
+  return {
+    tarball: join(top, `rollcall-${manifest.version}.tgz`),
+    cli: join(checkout, manifest.bin.rollcall),
+    dist: join(checkout, 'dist'),
+  }
 }
 
 function unreachable(error: Error): string {

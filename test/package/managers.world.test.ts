@@ -40,7 +40,7 @@ async function serveMembers({ directory, variables }: Project, rollcall: string)
 describe('the tarball installs without scripts, repacks itself and serves', { skip: missingManagers() }, () => {
   let tarball: string
   before(async () => {
-    tarball = process.env.PACKED_TARBALL ?? (await pack(top.path)).tarball
+    tarball = (await pack()).tarball
   })
 
   for (const manager of PACKAGE_MANAGERS) {

@@ -35,7 +35,7 @@ export function missingForLambda(): string | false {
 export async function buildPrograms(): Promise<Programs> {
   const { directory, flags, remove } = await compileClient(defaultRelease)
   await compile(defaultRelease, directory, join(import.meta.dirname, 'recorder.erl'))
-  const cli = process.env.BUILT_CLI ?? (await pack(directory)).cli
+  const { cli } = await pack()
   let worker: Promise<WorkerProject> | undefined
   let lambda: Promise<Project> | undefined
   return {

@@ -37,7 +37,7 @@ export async function startCluster(defer: (cleanUp: () => unknown) => void) {
   defer(() => rm(directory, { recursive: true, force: true }))
   const network = createNetwork(4)
   defer(() => network.remove())
-  const tarball = process.env.PACKED_TARBALL ?? (await pack(directory)).tarball
+  const { tarball } = await pack()
   const guest = await startGuest({ directory, network, tarball })
   defer(() => guest.stop())
   const peers: Peer[] = []

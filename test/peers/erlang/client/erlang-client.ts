@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { globSync } from 'node:fs'
+import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { buildOnce } from '../../../support/shared-build.ts'
 import { NODEDOWNS, type Peer } from '../erlang.ts'
 import { environmentOf } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
@@ -32,12 +34,18 @@ export interface CompiledClient {
   readonly remove: () => Promise<void>
 }
 
-/** Compiles the client with the compiler of an OTP release. */
-export async function compileClient(otp: string, version: ClientVersion = 'current'): Promise<CompiledClient> {
+/** The directory of the client's modules, compiled by an OTP release. All tests of a run share it. */
+export function sharedClient(otp: string, version: ClientVersion = 'current'): Promise<string> {
+  return buildOnce(`client-${version}-otp-${otp}`, async (directory) => {
+    await compile(otp, directory, ...globSync(join(SOURCES[version], '*.erl')))
+    return directory
+  })
+}
+
+/** A copy of the compiled client, to which a test can add modules. */
+export async function compileClient(otp: string, version?: ClientVersion): Promise<CompiledClient> {
   const directory = await mkdtemp(join(tmpdir(), 'rollcall-erlang-'))
-  const sources = SOURCES[version]
-  const files = (await readdir(sources)).filter((name) => name.endsWith('.erl')).map((name) => join(sources, name))
-  await compile(otp, directory, ...files)
+  await cp(await sharedClient(otp, version), directory, { recursive: true })
   return { flags: ['-pa', directory], directory, remove: () => rm(directory, { recursive: true }) }
 }
 
