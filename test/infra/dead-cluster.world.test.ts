@@ -4,8 +4,9 @@ import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { test } from 'node:test'
 import { clientFlags, COOKIE } from '../peers/erlang/client/client-lab.ts'
-import { meshOf, startClient } from '../peers/erlang/client/erlang-client.ts'
+import { startClient } from '../peers/erlang/client/erlang-client.ts'
 import { type Peer, startEpmd, startErl } from '../peers/erlang/erlang.ts'
+import { untilFullMesh } from '../support/full-mesh.ts'
 import { joinReleases, missingReleases } from '../support/otp.ts'
 import { startServe } from '../support/serve-process.ts'
 import { isFull } from '../support/suites.ts'
@@ -75,7 +76,7 @@ test('Prometheus alerts when all nodes are killed, but not for a rolling deploy 
   do {
     for (const [index, old] of peers.entries()) {
       peers[index] = await start('web')
-      await meshOf([old, ...peers])
+      await untilFullMesh([old, ...peers])
       await stop(old)
     }
     await untilConnected()

@@ -14,6 +14,7 @@ import { type BuiltRelease, buildRelease, ELIXIR_OTP, type RunningRelease } from
 import { PATIENT_S } from '../peers/erlang/boot/boot-lab.ts'
 import { startEpmd } from '../peers/erlang/erlang.ts'
 import { freePort } from '../support/free-ports.ts'
+import { isFullMesh, nodesIn } from '../support/full-mesh.ts'
 import { missingReleases } from '../support/otp.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { isFull } from '../support/suites.ts'
@@ -208,11 +209,15 @@ async function openCluster(t: TestContext, release: BuiltRelease, { url, token }
     return until(`${namesOf(running)} to ${what}`, () => running.every(holds), { hint: log })
   }
 
+  function isMesh(): boolean {
+    const seen = new Map(running.map((each) => [each.node, nodesIn(stateOf(each, 'mesh') ?? '')]))
+    return isFullMesh([...seen.keys()], (node) => seen.get(node))
+  }
+
   function untilOneSingleton(): Promise<void> {
     return untilAll('have a full mesh with one singleton', (each) => {
       const hosts = running.filter((other) => stateOf(other, 'runs') === other.node)
-      const isConnected = stateOf(each, 'mesh') === namesOf(running)
-      return isConnected && hosts.length === 1 && stateOf(each, 'leader') === hosts[0].node
+      return isMesh() && hosts.length === 1 && stateOf(each, 'leader') === hosts[0].node
     })
   }
 

@@ -4,9 +4,9 @@ import { mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
-import { meshOf } from '../peers/erlang/client/erlang-client.ts'
 import { COUNT_NODEDOWN, startEpmd, startErl } from '../peers/erlang/erlang.ts'
 import { blocks, PLACEHOLDER } from '../support/documents.ts'
+import { untilFullMesh } from '../support/full-mesh.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { until } from '../support/until.ts'
 import { type Installed, run } from './installed.ts'
@@ -118,7 +118,7 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     const [staying, fourth] = [machines.slice(0, 3), peers[3]]
     const startedAt = Date.now()
     for (const round of [0, 1]) await runRound(round, machines)
-    await meshOf(peers)
+    await untilFullMesh(peers)
     const variables = [`ROLLCALL_TOKEN=${token}`, `ROLLCALL_URL=${url}`]
     const runCheck = () => run(['env', ...variables, 'sh', '-c', check], { cwd: directory, bin })
     // A registry is partial for its first ttl.
@@ -138,7 +138,7 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     await stop()
     await writeNode(programs, startedAt + 10 * PERIOD_MS - Date.now())
     await Promise.allSettled(staying.map(({ runJob }) => runJob()))
-    await meshOf(peers.slice(0, 3))
+    await untilFullMesh(peers.slice(0, 3))
     // A job whose lookup is slow redials the node that another job has just removed, and then removes it too. So only the names are certain.
     for (const { peer } of staying)
       assert.equal(await peer.evaluate('lists:usort(ets:tab2list(losses))'), `[{'${fourth.node}'}]`)

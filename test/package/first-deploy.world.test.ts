@@ -15,11 +15,12 @@ import { startDnsdist, startNamed } from '../peers/dns/named.ts'
 import { startEpmd } from '../peers/erlang/erlang.ts'
 import { lendPort } from '../peers/kubernetes/pod.ts'
 import { blocks, readDocument } from '../support/documents.ts'
+import { nodesIn, untilFullMesh } from '../support/full-mesh.ts'
 import { createNetwork, missingNamespaces } from '../support/namespaces.ts'
 import { linesBelow } from '../support/printed-steps.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { itInFullRun } from '../support/suites.ts'
-import { until } from '../support/until.ts'
+import { HANG_MS, until } from '../support/until.ts'
 import { startFunctionUrl, startWorker, synth } from './function-hosts.ts'
 import { installPackage, run } from './installed.ts'
 
@@ -88,17 +89,17 @@ async function assertNodesConnect(t, project, url) {
       await Promise.all([exited, epmd.stop()])
     })
   }
-  async function untilAllNamed(what, command, options) {
-    const namesAll = async () => {
-      const output = await run(['env', ...command], options)
-      return NODES.every((node) => output.includes(node))
-    }
-    await until(`${what} to name all nodes`, namesAll, { intervalMs: 2_000, hint: () => log })
+  const observe = (host) => ({
+    node: `shop@${host.address}`,
+    peers: async () => nodesIn(await run(['env', ...on(host, "rpc 'IO.inspect(Node.list())'")], { cwd, bin })),
+    output: () => log,
+  })
+  await untilFullMesh(hosts.map(observe), HANG_MS)
+  async function namesAll() {
+    const output = await run(['env', ...variables, 'sh', '-c', check], { cwd: directory, bin })
+    return NODES.every((node) => output.includes(node))
   }
-  for (const host of hosts) {
-    await untilAllNamed(host.address, on(host, "rpc 'IO.inspect([node() | Node.list()])'"), { cwd, bin })
-  }
-  await untilAllNamed(check, [...variables, 'sh', '-c', check], { cwd: directory, bin })
+  await until(`${check} to name all nodes`, namesAll, { intervalMs: 2_000, hint: () => log })
 }
 
 async function deployToLambda(t, input, prepareAccount) {

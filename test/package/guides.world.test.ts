@@ -10,9 +10,10 @@ import { PATIENT_S } from '../peers/erlang/boot/boot-lab.ts'
 import { lendPort } from '../peers/kubernetes/pod.ts'
 import { startEpmd } from '../peers/erlang/erlang.ts'
 import { startNamed } from '../peers/dns/named.ts'
+import { nodesIn, untilFullMesh } from '../support/full-mesh.ts'
 import { createNetwork, type Host, missingNamespaces, withResolvConf } from '../support/namespaces.ts'
 import { missingPrograms } from '../support/programs.ts'
-import { until } from '../support/until.ts'
+import { HANG_MS, until } from '../support/until.ts'
 import { itFollowsCronGuide } from './cron-guide.ts'
 import { installPackage, run } from './installed.ts'
 import { describeOtherHosts } from './other-hosts.ts'
@@ -81,14 +82,13 @@ async function startMachines(t: TestContext, { cwd, name, family }: { cwd: strin
 
   const ask = (host: Host, line: string) => run(['env', ...on(host, line)], { cwd, bin })
 
-  /** Waits until each node lists the other two. */
-  async function untilConnected(listPeers: (host: Host) => string): Promise<void> {
-    for (const host of hosts) {
-      await until(`${host.address} to be connected to the others`, async () => {
-        const printed = await ask(host, listPeers(host))
-        return hosts.every((peer) => peer === host || printed.includes(`@${peer.address}"`))
-      })
-    }
+  /** Waits until each node lists the other two. Only their hosts are known: the guides choose the names. */
+  function untilConnected(listPeers: (host: Host) => string): Promise<void> {
+    const observe = (host: Host) => ({
+      node: host.address,
+      peers: async () => nodesIn(await ask(host, listPeers(host))).map((node) => node.split('@')[1]),
+    })
+    return untilFullMesh(hosts.map(observe), HANG_MS)
   }
 
   return { own, hosts, start, ask, untilConnected }

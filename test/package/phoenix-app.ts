@@ -9,6 +9,7 @@ import type { TestContext } from 'node:test'
 import { directoryWith } from '../cli/set-up.ts'
 import { startEpmd } from '../peers/erlang/erlang.ts'
 import { lendPort } from '../peers/kubernetes/pod.ts'
+import { nodesIn } from '../support/full-mesh.ts'
 import { createNetwork } from '../support/namespaces.ts'
 import { linesBelow } from '../support/printed-steps.ts'
 import { soon } from '../support/until.ts'
@@ -109,7 +110,12 @@ async function openHost(t: TestContext, host) {
     stop,
     output: () => output,
     /** The nodes that the running release is connected to. Undefined until it has started. */
-    peers: () => [...output.slice(current.from).matchAll(/^peers \[(.*)\]$/gm)].at(-1)?.[1],
+    peers: () =>
+      output
+        .slice(current.from)
+        .match(/^peers \[.*\]$/gm)
+        ?.map(nodesIn)
+        .at(-1),
     /** The peers that the releases on this host have lost, while they were not stopping themselves. */
     lost: () => output.replaceAll(/^stop$.*?^start$/gms, '').match(/(?<=^nodedown ).*/gm) ?? [],
 

@@ -7,10 +7,11 @@ import { after, describe, it, type TestContext } from 'node:test'
 import { VERSION } from '../../runtime/version.ts'
 import { directoryWith } from '../cli/set-up.ts'
 import { blocks, readDocument } from '../support/documents.ts'
+import { untilFullMesh } from '../support/full-mesh.ts'
 import { missingNamespaces } from '../support/namespaces.ts'
 import { linesBelow } from '../support/printed-steps.ts'
 import { missingPrograms } from '../support/programs.ts'
-import { until } from '../support/until.ts'
+import { HANG_MS, until } from '../support/until.ts'
 import { call, missingHost, openAccount, shell, versionOf } from './cloud-account.ts'
 import { installPackage } from './installed.ts'
 import { buildImage, createApp, editApp, openHosts } from './phoenix-app.ts'
@@ -49,12 +50,7 @@ async function tellStory(t: TestContext, host: string): Promise<void> {
   const [app, follow, [spare, ...nodes]] = await Promise.all([createApp(t), openAccount(t, host), openHosts(t, 4)])
   const project = join(app, `rollcall-${host}`)
   const log = () => [spare, ...nodes].map(({ node, output }) => `${node}:${output()}`).join('\n')
-  const othersOf = (own) => nodes.filter((each) => each !== own).map(({ node }) => node)
   const expectedLosses = new Map(nodes.map((each) => [each, []]))
-
-  function untilMeshed(): Promise<void> {
-    return until('a full mesh', () => nodes.every((each) => each.peers() === othersOf(each).join()), { hint: log })
-  }
 
   /** Each node may lose only the one that is being restarted, and that once. */
   async function restartNodes(release: string, url: string, token: string): Promise<void> {
@@ -62,7 +58,7 @@ async function tellStory(t: TestContext, host: string): Promise<void> {
       await restarted.stop()
       for (const [each, losses] of expectedLosses) if (each !== restarted) losses.push(restarted.node)
       await restarted.start(release, { url, token })
-      await untilMeshed()
+      await untilFullMesh(nodes, HANG_MS)
     }
   }
 
@@ -87,7 +83,7 @@ async function tellStory(t: TestContext, host: string): Promise<void> {
   await editApp(app, printed)
   const release = await buildImage(t, app)
   for (const each of nodes) await each.start(release, { url: production.url, token: firstToken })
-  await untilMeshed()
+  await untilFullMesh(nodes, HANG_MS)
   assert.match(await check(printed, production, readToken), /All 3 members are connected/)
   // A cold start can make `global` reconnect nodes. From here on, no connection may be lost.
   for (const [each, losses] of expectedLosses) losses.push(...each.lost())

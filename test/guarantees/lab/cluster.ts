@@ -1,6 +1,7 @@
 // What a scenario can do to a cluster, in any setup. A node is named by the number of its host.
 import assert from 'node:assert/strict'
 import { type Epmd, type Peer, startEpmd, startErl } from '../../peers/erlang/erlang.ts'
+import { isFullMesh } from '../../support/full-mesh.ts'
 import { soon, until } from '../../support/until.ts'
 import type { Settings, Setup } from '../setups.ts'
 import type { Programs } from './programs.ts'
@@ -201,9 +202,7 @@ export async function openCluster(setup: Setup, programs: Programs, options: Clu
     nodes: () => awake(running.keys()),
 
     /** Whether these nodes are connected to each other, and to no other. */
-    isMesh(hosts: readonly number[]): boolean {
-      return hosts.every((host) => peersOf(node(host)).join() === hosts.filter((other) => other !== host).join())
-    },
+    isMesh: (hosts: readonly number[]) => isFullMesh(hosts, (host) => peersOf(node(host))),
 
     /** Waits until two groups of nodes have given each other up. */
     async untilApart(some: readonly number[], others: readonly number[]): Promise<void> {

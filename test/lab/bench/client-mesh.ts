@@ -2,8 +2,8 @@
 // VMs once, because that takes most of its time, and forms the cluster three times, each with a new discovery function.
 import { setTimeout as delay } from 'node:timers/promises'
 import { createClient } from '../../../clients/typescript/client.ts'
-import { meshOf } from '../../peers/erlang/client/erlang-client.ts'
 import type { Peer } from '../../peers/erlang/erlang.ts'
+import { untilFullMesh } from '../../support/full-mesh.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { HANG_MS, soon, until } from '../../support/until.ts'
 import { buildClients, missingBuild, type Place, REGISTRY, withServe } from './client-lab.ts'
@@ -110,7 +110,7 @@ async function mergeMs(nodes: readonly Peer[], url: string): Promise<number> {
 async function fullMeshAt(nodes: readonly Peer[]): Promise<number> {
   // `meshOf` polls, which would slow the nodes while they connect.
   await soon(`a mesh of ${nodes.length} nodes`, onAll(nodes, untilConnected(nodes.length - 1)))
-  await soon('global to sync', meshOf(nodes))
+  await soon('global to sync', untilFullMesh(nodes))
   const times = await onAll(nodes, LAST_NODEUP)
   return Math.max(...times.map(Number))
 }

@@ -3,7 +3,7 @@
 // is compared with that of nodes that poll DNS.
 import { readFile } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
-import { meshOf } from '../../peers/erlang/client/erlang-client.ts'
+import { untilFullMesh } from '../../support/full-mesh.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { buildClients, missingBuild, type Place, REGISTRY, withServe } from './client-lab.ts'
 import { buildClientRelease, type Cluster, missingForReleases, withReleases } from './client-releases.ts'
@@ -80,7 +80,7 @@ function measure(place: Place, flags: readonly string[], source: Source): Promis
     return await withServe(place, { web }, async (url, log) => {
       const start = clientStart(`url => "${url}", topology => web, register => ${source === 'registry'}`)
       await Promise.all(nodes.map(({ evaluate }) => evaluate(start)))
-      await meshOf(nodes)
+      await untilFullMesh(nodes)
       await delay(WARM_UP_MS)
       const before = await methodsIn(log)
       await delay(MEASURED_MS)

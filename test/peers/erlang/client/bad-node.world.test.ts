@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { addLatency } from '../../../support/latency.ts'
 import { joinReleases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
@@ -17,7 +18,7 @@ import {
   untilDialsFail,
   untilStatus,
 } from './client-lab.ts'
-import { lossesOf, meshOf } from './erlang-client.ts'
+import { lossesOf } from './erlang-client.ts'
 
 const NO_WAIT = 'join_timeout => 0'
 
@@ -30,7 +31,7 @@ async function untilNamed(lab: Lab, peers: readonly Peer[], [a, b]: readonly [nu
 /** Checks that the repair connects all nodes, and that none has ever lost a connection. */
 async function repair(heal: () => void, peers: readonly Peer[]): Promise<void> {
   heal()
-  await meshOf(peers)
+  await untilFullMesh(peers)
   assert.equal(await lossesOf(peers), 0)
 }
 

@@ -5,12 +5,13 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, type TestContext } from 'node:test'
 import { CLI, type Running, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { createNetwork, type Host, missingNamespaces, withResolvConf } from '../../../support/namespaces.ts'
 import { missingReleases } from '../../../support/otp.ts'
 import { relayInto } from '../../../support/relay.ts'
 import { until } from '../../../support/until.ts'
 import { COUNT_NODEDOWN, type Peer, startEpmd, startErl } from '../erlang.ts'
-import { type ClientVersion, type CompiledClient, compileClient, meshOf, startClient } from './erlang-client.ts'
+import { type ClientVersion, type CompiledClient, compileClient, startClient } from './erlang-client.ts'
 
 /** A start that waits for this `join_timeout` fails its test. */
 export const PATIENT = 'join_timeout => 3600000'
@@ -131,7 +132,7 @@ export async function openLab(t: TestContext, otp: string, options: LabOptions =
   async function cluster(numbers: readonly number[], node: NodeOptions = {}, more?: string): Promise<Peer[]> {
     const peers = await Promise.all(numbers.map((number) => boot(number, node)))
     await Promise.all(peers.map((peer) => start(peer, more)))
-    await meshOf(peers)
+    await untilFullMesh(peers)
     return peers
   }
 

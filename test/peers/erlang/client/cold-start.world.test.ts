@@ -3,12 +3,13 @@ import { test } from 'node:test'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { defaultRelease } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { createMemoryLog } from '../../../support/scripted.ts'
 import { isFull } from '../../../support/suites.ts'
 import { startEpmd, startErl } from '../erlang.ts'
-import { compileClient, meshOf, startClient } from './erlang-client.ts'
+import { compileClient, startClient } from './erlang-client.ts'
 
 const STARTS = isFull ? 20 : 3
 
@@ -33,7 +34,7 @@ test('three nodes that start together with a new function connect without a seco
     try {
       const startedAt = performance.now()
       await Promise.all(peers.map((peer) => startClient(peer, `url => "${url}", topology => web, register => true`)))
-      await meshOf(peers)
+      await untilFullMesh(peers)
       const ms = performance.now() - startedAt
       for (const { evaluate } of peers) assert.equal(await evaluate('length(nodes())'), '2')
       return ms

@@ -2,12 +2,13 @@
 // one crash would halt the node.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { serveLoopback } from '../../../support/loopback.ts'
 import { releases } from '../../../support/otp.ts'
 import { soon, until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { labSuite, logOf, openLab, PATIENT, startAlone, statusOf, untilStatus } from './client-lab.ts'
-import { HOLD_NEXT_DIAL, loadChanged, lossesOf, meshOf } from './erlang-client.ts'
+import { HOLD_NEXT_DIAL, loadChanged, lossesOf } from './erlang-client.ts'
 
 const PLAN = 'formed yes\nrecheck 50\nstate {}\n'
 const STOP = 'supervisor:terminate_child(kernel_sup, rollcall)'
@@ -33,7 +34,7 @@ for (const otp of releases) {
       for (const [index, body] of handlers.entries()) {
         await soon('the join', lab.start(peers[index], `${PATIENT}, on_event => fun(_, _, _) -> ${body} end`))
       }
-      await meshOf(peers)
+      await untilFullMesh(peers)
       await until('the failure in the log', () => /on_event.*webhook_failed/.test(failing.output()))
       await until('the status', () => /the handler saw .*formed => true/.test(asking.output()))
       await hanging.evaluate('[rollcall_events:emit([formed], #{}, #{}) || _ <- lists:seq(1, 11000)], ok')
@@ -50,7 +51,7 @@ for (const otp of releases) {
       await peer.kill()
       await kill(node, 'rollcall_agent')
       assert.deepEqual([await statusOf(node, 'joined'), await statusOf(node, 'ready')], ['true', 'true'])
-      await meshOf([node, await lab.boot(2, { client: 'none' })])
+      await untilFullMesh([node, await lab.boot(2, { client: 'none' })])
 
       assert.equal(await node.evaluate('exit(whereis(rollcall_agent), kill), rollcall:leave(), nodes()'), '[]')
       await kill(node, 'rollcall_agent_out')
@@ -115,7 +116,7 @@ for (const otp of releases) {
         await loadChanged(node, module, [from, to])
         await soon('the join', lab.start(node, PATIENT))
         await node.evaluate(`erlang:disconnect_node('${member.node}')`)
-        await meshOf([member, node])
+        await untilFullMesh([member, node])
         const warnings = (await logOf(node)).match(/without the join check.*/g)
         assert.equal(warnings.length, 1)
         assert.match(warnings[0], cause)

@@ -9,7 +9,6 @@ import { promisify } from 'node:util'
 import { buildOnce } from '../../../support/shared-build.ts'
 import { NODEDOWNS, type Peer } from '../erlang.ts'
 import { environmentOf } from '../../../support/otp.ts'
-import { until } from '../../../support/until.ts'
 
 /** The directory of each version's modules. */
 export const SOURCES = {
@@ -68,21 +67,6 @@ export async function loadChanged(peer: Peer, module: string, [from, to]: readon
 /** Starts the client on a node, in a supervisor. `options` are the entries of an Erlang map. */
 export async function startClient(peer: Peer, options: string): Promise<void> {
   await peer.evaluate(`{ok, _} = supervisor:start_child(kernel_sup, rollcall:child_spec(#{${options}}))`)
-}
-
-/** Waits until each node is connected to all others, and to no other node, and until `global` has told all that it knows. */
-export async function meshOf(peers: readonly Peer[]): Promise<void> {
-  const nodes = peers.map(({ node }) => node).toSorted()
-  const isComplete = async ({ node, evaluate }: Peer) => {
-    const text = await evaluate('lists:sort(nodes())')
-    return text.replaceAll("'", '') === `[${nodes.filter((other) => other !== node).join()}]`
-  }
-  await until(`a mesh of ${nodes.join()}`, async () => (await Promise.all(peers.map(isComplete))).every(Boolean), {
-    timeoutMs: 90_000,
-    hint: () => peers.map(({ node, output }) => `${node}\n${output()}`).join('\n'),
-  })
-  // Its later messages would connect a node again that has just left.
-  await Promise.all(peers.map(({ evaluate }) => evaluate('global:sync()')))
 }
 
 /** The connections that all these nodes have lost since {@link COUNT_NODEDOWN} ran on them. */

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { startCli, temporaryDirectory } from '../../../support/cli-process.ts'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { COUNT_NODEDOWN, type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
-import { type CompiledClient, compileClient, lossesOf, meshOf, startClient } from './erlang-client.ts'
+import { type CompiledClient, compileClient, lossesOf, startClient } from './erlang-client.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 
@@ -50,9 +51,9 @@ for (const otp of releases) {
 
     it('connects five nodes that have nothing but a function, and a sixth that comes later', async () => {
       peers.push(...(await Promise.all([1, 2, 3, 4, 5].map((number) => start(`n${number}@127.0.0.1`)))))
-      await meshOf(peers)
+      await untilFullMesh(peers)
       peers.push(await start('n6@127.0.0.1'))
-      await meshOf(peers)
+      await untilFullMesh(peers)
       for (const { evaluate } of peers) {
         await until('the node to be formed', async () => {
           const status = await evaluate('[maps:get(Key, rollcall:status()) || Key <- [formed, left, troubles]]')
@@ -66,7 +67,7 @@ for (const otp of releases) {
       assert.ok(leaver)
       const losses = await lossesDuring(peers, async () => {
         assert.equal(await leaver.evaluate('rollcall:leave()'), 'ok')
-        await meshOf(peers)
+        await untilFullMesh(peers)
       })
       assert.equal(losses, peers.length)
       assert.equal(await leaver.evaluate('{nodes(), maps:get(left, rollcall:status())}'), '{[],true}')

@@ -10,6 +10,7 @@ import { dirname } from 'node:path'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { nowhere, serveLoopback, serveSigningProxy } from '../../../support/loopback.ts'
 import { startUpstream, type Upstream } from '../../../support/upstream.ts'
 import { blocks } from '../../../support/documents.ts'
@@ -18,7 +19,7 @@ import { makeCertificates } from '../../../support/certificates.ts'
 import { COUNT_NODEDOWN, type Peer, startElixir, startEpmd, startErl } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { clientFlags } from './client-lab.ts'
-import { type CompiledClient, compileClient, lossesOf, meshOf, startClient } from './erlang-client.ts'
+import { type CompiledClient, compileClient, lossesOf, startClient } from './erlang-client.ts'
 import { defaultRelease, missingReleases, releases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
@@ -106,7 +107,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
       const [one, two, stranger] = peers as [Peer, Peer, Peer]
       await startClient(stranger, optionsFor('other.pem'))
       for (const peer of [one, two]) await startClient(peer, optionsFor('ca.pem'))
-      await meshOf([one, two])
+      await untilFullMesh([one, two])
       await until('the reason', () => Promise.resolve(/in cacertfile/.test(stranger.output())))
       assert.equal(await stranger.evaluate('nodes()'), '[]')
     })
@@ -137,7 +138,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     t.after(() => Promise.all(peers.map((peer) => peer.kill())))
     for (const peer of peers)
       await startClient(peer, `url => "${url}", topology => web, register => true, token => "of-the-nodes"`)
-    await meshOf(peers)
+    await untilFullMesh(peers)
     // The first registration and the first plan of a node are sent together.
     const without = tokens.filter((token) => token === undefined).length
     assert.ok(without >= 2 && without <= 4, `${without} requests without it`)
@@ -148,7 +149,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     const url = await serveWeb(t, dns(), { grace: '500ms' })
     const peers = await startNodes(t, ALL)
     for (const peer of peers) await startClient(peer, `url => "${url}", topology => web`)
-    await meshOf(peers)
+    await untilFullMesh(peers)
     for (const { evaluate } of peers) await evaluate(COUNT_NODEDOWN)
     // Each fault lasts for 15 queries, three times as long as `grace`.
     const faults: Record<string, (turn: number) => Parameters<Upstream['say']>[1]> = {
@@ -167,7 +168,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
       assert.equal(await lossesOf(peers), 0, fault)
       upstream.say(QUERY, ALL)
     }
-    await meshOf(peers)
+    await untilFullMesh(peers)
   })
 
   it('removes the one node that the sources no longer list, even one without a client, and brings it back', async (t) => {
@@ -177,7 +178,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     const peers = await startNodes(t, [...ALL, last])
     const clients = peers.slice(0, 3)
     for (const peer of clients) await startClient(peer, `url => "${url}", topology => web`)
-    await meshOf(peers)
+    await untilFullMesh(peers)
     // The others may have connected a node before its own first plan. Such a node has never been listed, so it would not leave.
     for (const { node, evaluate } of clients)
       await until(
@@ -188,7 +189,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     upstream.say(QUERY, [FIRST, SECOND, last])
     const [first, second, third, bare] = peers
     assert.ok(first && second && third && bare)
-    await meshOf([first, second, bare])
+    await untilFullMesh([first, second, bare])
     await until(`${third.node} to be out`, async () => {
       return (await third.evaluate('{nodes(), maps:get(left, rollcall:status())}')) === '{[],true}'
     })
@@ -197,9 +198,9 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
       Promise.all(nodes.map(({ evaluate }) => evaluate('lists:usort(ets:tab2list(losses))')))
     assert.deepEqual(await lostBy([first, second, bare]), Array(3).fill(`[{'${third.node}'}]`))
     upstream.say(QUERY, [...ALL, last])
-    await meshOf(peers)
+    await untilFullMesh(peers)
     upstream.say(QUERY, ALL)
-    await meshOf(clients)
+    await untilFullMesh(clients)
     await until(`${bare.node} to be out`, async () => (await bare.evaluate('nodes()')) === '[]')
     assert.deepEqual(await lostBy([first, second]), Array(2).fill(`[{'${third.node}'},{'${bare.node}'}]`))
   })
@@ -218,7 +219,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     const [leaver, peer] = await startNodes(t, [FIRST, SECOND])
     assert.ok(leaver && peer)
     await startClient(leaver, `url => "${url}", topology => web`)
-    await meshOf([leaver, peer])
+    await untilFullMesh([leaver, peer])
     const recipients = await leaver.evaluate(`
       [erlang:trace(Traced, true, [send]) || Traced <- [whereis(rollcall_agent), new_processes]],
       ok = rollcall:leave(),
@@ -234,14 +235,14 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     const url = await serveWeb(t, dns())
     const peers = await startNodes(t, ALL)
     for (const peer of peers) await startClient(peer, `url => "${url}", topology => web`)
-    await meshOf(peers)
+    await untilFullMesh(peers)
     const [leaver, ...others] = peers
     assert.ok(leaver)
     for (const { evaluate } of others) await evaluate(COUNT_NODEDOWN)
     assert.equal(await leaver.evaluate('rollcall:leave()'), 'ok')
     // Long enough for several plans of each client.
     await upstream.whenAsked(QUERY, upstream.asked(QUERY) + 30)
-    await meshOf(others)
+    await untilFullMesh(others)
     assert.equal(await leaver.evaluate('nodes()'), '[]')
     // On a busy machine a peer can connect it once more, and gets the notice then.
     const losses = await lossesOf(others)
@@ -258,7 +259,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     const peers = await startNodes(t, [FIRST, SECOND])
     const [first = assert.fail()] = peers
     await startClient(first, `url => "${url}", topology => web`)
-    await meshOf(peers)
+    await untilFullMesh(peers)
     await until('the cluster to form', async () => /formed => true/.test(await first.evaluate('rollcall:status()')))
     await until('the warning', () => Promise.resolve(/skipped 2 of the listed nodes/.test(first.output())))
     // An older function puts such names into a plan.
@@ -296,7 +297,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
       await until('the client to ask', () => asked > before)
       await until('the client to report it', async () => /plan =>/.test(await first.evaluate('rollcall:status()')))
     }
-    await meshOf(peers)
+    await untilFullMesh(peers)
     reply = (response) => response.end(`${order}\n`)
     await first.evaluate(REQUEST_PLAN)
     await until('the node to leave', async () => (await first.evaluate('nodes()')) === '[]')

@@ -3,12 +3,13 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { buffer } from 'node:stream/consumers'
 import { describe, it, type TestContext } from 'node:test'
 import { createHandler } from '../../../../functions/lambda-host.ts'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { serveLoopback } from '../../../support/loopback.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import { eventOf } from '../../aws/lambda.ts'
 import { startEpmd, startErl } from '../erlang.ts'
-import { compileClient, meshOf, startClient } from './erlang-client.ts'
+import { compileClient, startClient } from './erlang-client.ts'
 
 type Handler = Awaited<ReturnType<typeof createHandler>>
 
@@ -74,7 +75,7 @@ for (const otp of releases) {
       const { url } = await serveLoopback(t, () => undefined)
       const lambda = await serveLambda(t, configOf({ static: { nodes: [A, B] } }, { http: { url, node: '{node}' } }))
       await Promise.all(nodes.map((node) => startClient(node, lambda.clientOptions)))
-      await meshOf(nodes)
+      await untilFullMesh(nodes)
       const hasFailed = async () => /"http">> => <<"failed"/.test(await nodes[0].evaluate('rollcall:status()'))
       await until('the failed source in the status', hasFailed)
     })
@@ -93,7 +94,7 @@ for (const otp of releases) {
         await until('a compressed request', () => compressed() !== undefined)
         assert.equal(compressed()?.status, gzipStatus)
         lambda.deploy(configOf({ static: { nodes: [A, B, ...stopped] } }))
-        await meshOf([a, b])
+        await untilFullMesh([a, b])
       })
     }
   })
@@ -124,6 +125,6 @@ for (const otp of new Set([...releases, process.env.OTP ?? '27'])) {
     const isShown = async () => (await a.evaluate('rollcall:status()')).includes('auth_not_configured')
     await until('the error in the status', isShown)
     lambda.deploy(config)
-    await meshOf([a, b])
+    await untilFullMesh([a, b])
   })
 }

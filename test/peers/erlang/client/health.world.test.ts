@@ -6,6 +6,7 @@ import { readFile } from 'node:fs/promises'
 import { describe, it, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
 import { VERSION } from '../../../../runtime/version.ts'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
@@ -17,7 +18,6 @@ import { startMoto } from '../../aws/moto.ts'
 import type { Peer } from '../erlang.ts'
 import { HOLD_LOCK } from '../hanging-sync.ts'
 import { filterPackets, type Lab, type LabOptions, labSuite, openLab } from './client-lab.ts'
-import { meshOf } from './erlang-client.ts'
 
 const [OTP] = joinReleases
 const RELEASED = '9a30122'
@@ -93,7 +93,7 @@ async function runFaults(t: TestContext, instances: readonly LabOptions['fetch']
   await untilHealth('split', /^degraded: .* split into 3 and 2 members, with \S+1, \S+2 cut off/)
   heal()
   await connected('split repaired')
-  await meshOf(peers)
+  await untilFullMesh(peers)
 
   let isDeployed = false
   let degraded: object | undefined
@@ -106,7 +106,7 @@ async function runFaults(t: TestContext, instances: readonly LabOptions['fetch']
     for (const [index, peer] of peers.entries()) {
       await stop(peer)
       peers[index] = await join(index + 1)
-      await meshOf(peers)
+      await untilFullMesh(peers)
     }
     isDeployed = true
   }

@@ -5,9 +5,10 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { startMember } from '../../../../beam/member.ts'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { serveLoopback } from '../../../support/loopback.ts'
 import { type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
-import { type CompiledClient, compile, compileClient, meshOf, startClient } from './erlang-client.ts'
+import { type CompiledClient, compile, compileClient, startClient } from './erlang-client.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { soon, until } from '../../../support/until.ts'
 
@@ -76,7 +77,7 @@ for (const otp of releases) {
       const { plans, client: options } = await servePlans(t)
       const [first, second, bare] = await Promise.all([start(t, FIRST), start(t, SECOND), start(t, THIRD)])
       await first.evaluate(`[net_kernel:connect_node(Node) || Node <- ['${SECOND}', '${THIRD}']]`)
-      await meshOf([first, second, bare])
+      await untilFullMesh([first, second, bare])
       const onEvent = 'fun([_, About, End], _, _) -> persistent_term:put(About, End); (_, _, _) -> ok end'
       await startClient(first, `${options}, on_event => ${onEvent}`)
       plans.set(FIRST, `disconnect ${THIRD} absent\n`)
@@ -85,7 +86,7 @@ for (const otp of releases) {
       })
       assert.equal(await first.evaluate('persistent_term:get(disconnect_node)'), 'ok')
       assert.equal(await statusOf(first, 'troubles'), '#{}')
-      await meshOf([first, second])
+      await untilFullMesh([first, second])
       assert.equal(await bare.evaluate('nodes()'), '[]')
     })
 
@@ -137,7 +138,7 @@ for (const otp of releases) {
       async function leaveFirst(node: Peer): Promise<void> {
         plans.delete(FIRST)
         await node.evaluate(`net_kernel:connect_node('${FIRST}')`)
-        await meshOf([first, node])
+        await untilFullMesh([first, node])
         assert.equal(await node.evaluate('rollcall:leave()'), 'ok')
         plans.set(FIRST, `connect ${SECOND} lost\n`)
         await when('a dial that is not made', FIRST, isRefused)

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { describe, it } from 'node:test'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import { missingPrograms } from '../../../support/programs.ts'
@@ -17,7 +18,7 @@ import {
   untilDialsFail,
   untilStatus,
 } from './client-lab.ts'
-import { loadChanged, lossesOf, meshOf } from './erlang-client.ts'
+import { loadChanged, lossesOf } from './erlang-client.ts'
 
 const FAST_REMOVAL = { interval: '200ms', policy: { grace: '1s', confirm: '2s' } }
 
@@ -42,7 +43,7 @@ for (const otp of releases) {
       await untilStatus(third, 'formed', 'false')
       await untilDialsFail(third, 2)
       heal()
-      await meshOf(peers)
+      await untilFullMesh(peers)
       await untilAll(peers, 'formed', 'true')
       assert.equal(
         await third.evaluate('maps:keys(maps:remove(wait, maps:get(troubles, rollcall:status())))'),
@@ -53,7 +54,7 @@ for (const otp of releases) {
       const restarted = await lab.boot(3)
       await lab.start(restarted, PATIENT)
       assert.equal(await restarted.evaluate('length(nodes())'), '2')
-      await meshOf([first, second, restarted])
+      await untilFullMesh([first, second, restarted])
     })
 
     it('reconnects two nodes that restart in turn while the function is down, or knows no member', async (t) => {
@@ -66,7 +67,7 @@ for (const otp of releases) {
           await peers[index].kill()
           peers[index] = await lab.boot(index + 1)
           await lab.start(peers[index])
-          await meshOf(peers)
+          await untilFullMesh(peers)
         }
       }
     })
@@ -82,7 +83,7 @@ for (const otp of releases) {
       await loadChanged(starting, 'rollcall_peers', [head, `${head} ${connect},`])
       await lab.start(starting)
       await peer.kill()
-      await meshOf([starting, await lab.boot(2, { client: 'none' })])
+      await untilFullMesh([starting, await lab.boot(2, { client: 'none' })])
     })
 
     it('reaches the function past a silent DNS server, and a dead or broken address', {
@@ -105,7 +106,7 @@ for (const otp of releases) {
       await pastBroken.evaluate(`{ok, Silent} = gen_tcp:listen(8787, [{backlog, 1000}]),
         gen_tcp:controlling_process(Silent, spawn(timer, sleep, [infinity]))`)
       await Promise.all(peers.map((peer) => lab.start(peer, 'url => "http://function.lab.test:8787"')))
-      await meshOf(peers)
+      await untilFullMesh(peers)
       await untilAll(peers, 'troubles', '#{}')
     })
 
@@ -117,11 +118,11 @@ for (const otp of releases) {
       await untilAll(peers, 'formed', 'true')
       await lab.startFunction({ listed: [1, 2, 3, 4] })
       await untilStatus(removed, 'left', 'true')
-      await meshOf([first, second, stopped, leaver])
+      await untilFullMesh([first, second, stopped, leaver])
       await lab.stopFunction()
       await leaver.evaluate('rollcall:leave()')
       await stopped.kill()
-      await meshOf([first, second])
+      await untilFullMesh([first, second])
       await untilStatus(first, 'formed', 'false')
       const before = await lossesOf(peers.slice(3))
       await untilDialsFail(first, 3)
@@ -135,10 +136,10 @@ for (const otp of releases) {
       for (const leaver of leavers) await leaver.evaluate('rollcall:leave()')
       await leavers[0].kill()
       const second = await lab.boot(2, { client: 'none' })
-      await meshOf([first, second])
+      await untilFullMesh([first, second])
       await lab.stopFunction()
       await leavers[1].kill()
-      await meshOf([first, second, await lab.boot(3, { client: 'none' })])
+      await untilFullMesh([first, second, await lab.boot(3, { client: 'none' })])
       assert.equal(await lossesOf([first]), leavers.length)
     })
 
@@ -154,7 +155,7 @@ for (const otp of releases) {
       assert.match(await statusOf(other, 'troubles'), /verb_forbidden/)
       assert.deepEqual([await statusOf(other, 'joined'), await statusOf(other, 'formed')], ['false', 'false'])
       await lab.startFunction()
-      await meshOf([...members, other])
+      await untilFullMesh([...members, other])
       await untilStatus(other, 'joined', 'true')
       await untilAll([...members, other], 'troubles', '#{}')
     })
@@ -180,7 +181,7 @@ for (const otp of releases) {
       assert.equal(rejected('remsh'), 1)
       assert.match(await statusOf(first, 'troubles'), /same cookie/)
       await wrong.evaluate(`erlang:set_cookie(${COOKIE})`)
-      await meshOf([first, wrong])
+      await untilFullMesh([first, wrong])
       assert.equal(await statusOf(first, 'troubles'), '#{}')
     })
 

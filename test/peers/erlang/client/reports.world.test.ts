@@ -4,6 +4,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
 import { runCli } from '../../../support/cli-process.ts'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { serveLoopback } from '../../../support/loopback.ts'
 import { defaultRelease } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
@@ -11,7 +12,7 @@ import { createMemoryLog } from '../../../support/scripted.ts'
 import { until } from '../../../support/until.ts'
 import { type Peer, startEpmd, startErl } from '../erlang.ts'
 import { clientFlags, PATIENT, statusOf, untilStatus } from './client-lab.ts'
-import { meshOf, startClient } from './erlang-client.ts'
+import { startClient } from './erlang-client.ts'
 
 const RECORD_NODEDOWNS = `on_event => fun
   ([rollcall, nodedown], _, #{node := Node, reason := Reason}) ->
@@ -83,7 +84,7 @@ describe('the reports of the client', { skip: missingPrograms('erl'), concurrenc
   it('warn of a crash but not of a shutdown, and miss neither node once it is delisted', async (t) => {
     const { start, source } = await openCluster(t, ['a', 'b', 'c'])
     const [last, stopped, killed] = await Promise.all(source.listed.map((basename) => start(basename)))
-    await meshOf([last, stopped, killed])
+    await untilFullMesh([last, stopped, killed])
     stopped.signal('SIGTERM')
     await untilStatus(last, 'troubles', /node b in epmd/)
     assert.equal(await warningsOf(last), '')
@@ -102,7 +103,7 @@ describe('the reports of the client', { skip: missingPrograms('erl'), concurrenc
   it("give the reason for each peer's disconnect, also in the function, and none for a shell", async (t) => {
     const { url, boot, start } = await openCluster(t, ['a', 'b', 'c'])
     const [last, stopped, shell] = await Promise.all([start('a'), start('b'), boot('shell')])
-    await meshOf([last, stopped])
+    await untilFullMesh([last, stopped])
     await until('the first report', async () => {
       const { members } = await (await fetch(`${url}/v1/topologies/web/health`)).json()
       return members[0].report !== undefined

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { buildApp } from '../../../../functions/api/app.ts'
 import { openMemoryStore } from '../../../../functions/stores/memory.ts'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { defaultRelease as otp } from '../../../support/otp.ts'
 import { complete, createMemoryLog, createScripted, topologiesOf } from '../../../support/scripted.ts'
 import { until } from '../../../support/until.ts'
 import { COOKIE, labSuite, logOf, openLab, PATIENT, statusOf, untilDialsFail, untilStatus } from './client-lab.ts'
-import { meshOf } from './erlang-client.ts'
 
 // Three renewals outlast the polling interval, at which a node that does not rest would plan.
 const TTL = '12s'
@@ -67,7 +67,7 @@ describe('a registered client', labSuite(otp), () => {
     await Promise.all(probes.map((probe) => probe.kill()))
     const two = await lab.boot(2)
     await lab.start(two)
-    await meshOf([one, two])
+    await untilFullMesh([one, two])
     await two.evaluate('rollcall:leave()')
     await untilRest(1)
     assert.ok(!requests.includes('GET'), requests.join())
@@ -82,7 +82,7 @@ describe('a registered client', labSuite(otp), () => {
     await untilRest(3)
     assert.match((await health()).message, /is out .*cookie_rejected/)
     await wrong.evaluate(`erlang:set_cookie(${COOKIE})`)
-    await meshOf([...peers, wrong])
+    await untilFullMesh([...peers, wrong])
     assert.ok(!requests.includes('GET'), requests.join())
   })
 
@@ -92,7 +92,7 @@ describe('a registered client', labSuite(otp), () => {
     const passive = await lab.boot(2, { client: 'none' })
     await untilRest(1)
     second.say(complete(passive.node))
-    await meshOf([one, passive])
+    await untilFullMesh([one, passive])
     await untilRest(1)
     deploy({ minPeers: 2 })
     await untilStatus(one, 'formed', 'false')

@@ -1,11 +1,12 @@
 // The check before a join must keep out no node that joins safely without it.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
 import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
 import { until } from '../../../support/until.ts'
 import { COOKIE, filterPackets, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
-import { HOLD_NEXT_DIAL, lossesOf, meshOf } from './erlang-client.ts'
+import { HOLD_NEXT_DIAL, lossesOf } from './erlang-client.ts'
 
 const MIXES = [
   { client: '0.3.0' },
@@ -30,7 +31,7 @@ for (const otp of joinReleases) {
         const added = await lab.boot(number)
         await lab.start(added, PATIENT)
         peers.push(added)
-        await meshOf(peers)
+        await untilFullMesh(peers)
       }
       assert.equal(await lossesOf(peers), 0)
     })
@@ -48,7 +49,7 @@ for (const otp of joinReleases) {
       const hasRetried = `element(2, erlang:trace_info(${MERGE_ATTEMPT}, call_count)) >= 3`
       await until("global's turn", async () => (await added.evaluate(`${hasDialled} orelse ${hasRetried}`)) === 'true')
       await slow.evaluate('net_kernel ! continue')
-      await meshOf([slow, contact, added])
+      await untilFullMesh([slow, contact, added])
       assert.equal(await lossesOf([slow, contact, added]), 0)
     })
 
@@ -61,7 +62,7 @@ for (const otp of joinReleases) {
         await evaluate(`code:ensure_loaded(rollcall_handshake), erlang:trace_pattern(${PROBE}, true, [call_count])`)
       }
       await lab.start(added, PATIENT)
-      await meshOf(all)
+      await untilFullMesh(all)
       const counts = await Promise.all(
         all.map(({ evaluate }) => evaluate(`element(2, erlang:trace_info(${PROBE}, call_count))`)),
       )
@@ -130,10 +131,10 @@ for (const otp of joinReleases) {
         }
         const last = await lab.boot(5, { client })
         await lab.start(last)
-        await meshOf([...peers, last])
+        await untilFullMesh([...peers, last])
         assert.equal(await lossesOf(peers), 0)
         for (const leaver of [last, peers.pop()]) await leaver.evaluate('rollcall:leave()')
-        await meshOf(peers)
+        await untilFullMesh(peers)
         for (const peer of peers) await untilStatus(peer, 'formed', 'true')
       })
     }

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { releases } from '../../../support/otp.ts'
 import { soon, until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { type Lab, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
-import { meshOf } from './erlang-client.ts'
 import { HOLD_LOCK, reconnectDuringSync, SYNCERS } from '../hanging-sync.ts'
 
 const ELECT = 'yes = global:register_name(leader, spawn(timer, sleep, [infinity]))'
@@ -50,7 +50,7 @@ for (const otp of releases) {
       assert.deepEqual(await seenAtStart(lab, added), { peers: 2, hasLeader: false, joined: false })
       await frozen.kill()
       await untilStatus(added, 'joined', 'true')
-      await meshOf([...running, added])
+      await untilFullMesh([...running, added])
     })
 
     it('has not joined while global cannot sync, even after a reconnect, and has once it can', async (t) => {

@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { createClient } from '../../../../clients/typescript/client.ts'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { defaultRelease } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { authFor, startServe } from '../../../support/serve-process.ts'
 import { COUNT_NODEDOWN, type Peer, startEpmd, startErl } from '../erlang.ts'
 import { clientFlags } from './client-lab.ts'
-import { lossesOf, meshOf, startClient } from './erlang-client.ts'
+import { lossesOf, startClient } from './erlang-client.ts'
 
 // No node renews during the test, so a lost lease would stay lost.
 const topologies = { web: { sources: [{ registry: { store: 'memory', ttl: '1h' } }] } }
@@ -31,14 +32,14 @@ it('nodes keep their leases and connections across a token rotation', { skip: mi
   const membersFor = async (token: string) => (await createClient({ url, topology: 'web', token }).members()).members
 
   const peers = [await start('a', 'old'), await start('b', 'old')]
-  await meshOf(peers)
+  await untilFullMesh(peers)
   const before = await membersFor('old')
   await reload({ topologies, auth: authFor('old', 'new') })
   for (const peer of peers) await peer.evaluate('os:putenv("TOKEN", "new")')
   await reload({ topologies, auth: authFor('new') })
   assert.deepEqual(await membersFor('new'), before)
 
-  await meshOf([...peers, await start('c', 'new')])
+  await untilFullMesh([...peers, await start('c', 'new')])
   assert.equal(await lossesOf(peers), 0)
   await peers[0]?.evaluate('rollcall:leave()')
   await says(/"DELETE".*"status":200.*"token":"new"/)

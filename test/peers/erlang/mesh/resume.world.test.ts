@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { CLI, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { releases } from '../../../support/otp.ts'
 import { COOKIE, type Lab, labSuite, openLab } from '../client/client-lab.ts'
-import { lossesOf, meshOf } from '../client/erlang-client.ts'
+import { lossesOf } from '../client/erlang-client.ts'
 import type { Peer } from '../erlang.ts'
 
 const HOSTS = [1, 2, 3]
@@ -25,7 +26,7 @@ async function giveUp(lab: Lab, healthy: readonly Peer[], { node }: Peer): Promi
     ok = inet:setopts(Socket, [{linger, {true, 0}}])`
   for (const peer of healthy) await peer.evaluate(dropOnClose)
   for (const peer of healthy) await peer.evaluate(`erlang:disconnect_node('${node}')`)
-  await meshOf(healthy)
+  await untilFullMesh(healthy)
   heal()
 }
 
@@ -49,11 +50,11 @@ for (const otp of releases) {
         const peers = await Promise.all([lab.boot(1), lab.boot(2), lab.boot(3, { client: 'none' })])
         const [first, second, resumed] = peers
         for (const { node } of [second, resumed]) await first.evaluate(`net_kernel:connect_node('${node}')`)
-        await meshOf(peers)
+        await untilFullMesh(peers)
         await resumed.evaluate(RECORD_CHANGES)
         await giveUp(lab, [first, second], resumed)
         await (dialler === 'client' ? lab.start(first) : startSidecar(t, lab))
-        await meshOf(peers)
+        await untilFullMesh(peers)
         assert.equal(await resumed.evaluate(CHANGES), '[nodedown,nodedown,nodeup,nodeup]')
         assert.equal(await lossesOf([first, second]), 2)
       })

@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { describe, it, type TestContext } from 'node:test'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { defaultRelease } from '../../../support/otp.ts'
 import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { labSuite, untilStatus } from '../client/client-lab.ts'
-import { lossesOf, meshOf } from '../client/erlang-client.ts'
+import { lossesOf } from '../client/erlang-client.ts'
 import { openNameLab, type Setup, untilSays } from './lab.ts'
 
 const SHARED = { name: 'app@service.internal', registers: true }
@@ -20,7 +21,7 @@ async function startOverlap(t: TestContext, setup: Setup, { hosts = [1, 2], opti
   const started = await Promise.all(hosts.map((host) => lab.startNode(host, { registers: true })))
   const others = started.map(({ peer }) => peer)
   const old = await lab.startNode(3, SHARED, options)
-  await meshOf([...others, old.peer])
+  await untilFullMesh([...others, old.peer])
   return { lab, central, others, old, replacement: await lab.startNode(4, SHARED, options) }
 }
 
@@ -40,7 +41,7 @@ describe('two running nodes with one name', labSuite(defaultRelease), () => {
 
       lab.pointService(4)
       await old.stop()
-      await meshOf([...others, replacement.peer])
+      await untilFullMesh([...others, replacement.peer])
       await untilSays(lab.health, /web: connected/)
     })
 
@@ -64,7 +65,7 @@ describe('two running nodes with one name', labSuite(defaultRelease), () => {
     // Only the paused node can dial now.
     await others[0].evaluate('ok = supervisor:terminate_child(kernel_sup, rollcall)')
     await connected.stop()
-    await meshOf([...others, paused.peer])
+    await untilFullMesh([...others, paused.peer])
   })
 
   itInFullRun('are not found in fifty quick restarts', async (t) => {
@@ -73,7 +74,7 @@ describe('two running nodes with one name', labSuite(defaultRelease), () => {
     const { peer } = await lab.startNode(1, { registers: true })
     for (let run = 0; run < 50; run++) {
       const node = await lab.startNode(3, SHARED)
-      await meshOf([peer, node.peer])
+      await untilFullMesh([peer, node.peer])
       assert.doesNotMatch(node.log() + (await lab.health()), /running node/)
       await node.stop()
     }

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { describe, it, type TestContext } from 'node:test'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { defaultRelease } from '../../../support/otp.ts'
 import { isFull } from '../../../support/suites.ts'
 import { labSuite } from '../client/client-lab.ts'
-import { meshOf } from '../client/erlang-client.ts'
 import { openNameLab, type Setup, untilSays } from './lab.ts'
 import { type Mistake, MISTAKES } from './table.ts'
 
@@ -42,7 +42,7 @@ async function makeAndRepair(t: TestContext, mistake: Mistake, setup: Setup, fam
     central = await list(rightNames)
   }
   const repaired = await Promise.all(NODES.map((host) => lab.startNode(host, { registers })))
-  await meshOf(repaired.map(({ peer }) => peer))
+  await untilFullMesh(repaired.map(({ peer }) => peer))
   if (!isCentral) await untilSays(lab.health, /All 2 members are connected to each other\.\n/)
   const { status } = isCentral ? central : repaired[0]
   await untilSays(status, setup === 'client' ? /troubles => #{}/ : /exit code 0$/)

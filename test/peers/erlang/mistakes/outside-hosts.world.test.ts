@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { PRIVATE_HOSTS } from '../../../../core/config/registry-warnings.ts'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { defaultRelease } from '../../../support/otp.ts'
 import { labSuite } from '../client/client-lab.ts'
-import { meshOf } from '../client/erlang-client.ts'
 import { openNameLab, untilSays } from './lab.ts'
 
 const REGISTRY = { registry: { store: 'memory', ttl: '9s' } }
@@ -25,7 +25,7 @@ describe('a node outside hosts', labSuite(defaultRelease), () => {
     await central.stop()
     const added = nodes.map(({ log }) => /under hosts: - "(.*?)"/.exec(log())[1])
     await lab.startCentral(REGISTRY, { hosts: [...PRIVATE_HOSTS, ...added] })
-    await meshOf(nodes.map(({ peer }) => peer))
+    await untilFullMesh(nodes.map(({ peer }) => peer))
     for (const { status } of nodes) await untilSays(status, /ready => true.*troubles => #{}/s)
     await untilSays(lab.health, /All 2 members are connected to each other\.\n/)
   })
@@ -39,7 +39,7 @@ describe('a node outside hosts', labSuite(defaultRelease), () => {
     await untilSays(lab.health, /degraded\n.*app@web1\.internal is outside/)
 
     const inside = await lab.startNode(2, { registers: true })
-    await meshOf([first.peer, inside.peer])
+    await untilFullMesh([first.peer, inside.peer])
     for (const { status } of [first, inside]) await untilSays(status, /exit code 0$/)
   })
 })

@@ -2,10 +2,11 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { CLI, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import { COOKIE, filterPackets, labSuite, openLab } from '../client/client-lab.ts'
-import { lossesOf, meshOf } from '../client/erlang-client.ts'
+import { lossesOf } from '../client/erlang-client.ts'
 
 const otp = releases.at(-1)
 
@@ -39,7 +40,7 @@ describe(`a sidecar whose new peer cannot dial a member, on OTP ${otp}`, labSuit
     await startSidecar().says(new RegExp(`pair_apart.*${newcomer.node} and ${member.node} cannot connect`))
     assert.equal(await newcomer.evaluate('nodes()'), '[]')
     heal()
-    await meshOf([contact, member, newcomer])
+    await untilFullMesh([contact, member, newcomer])
     assert.equal(await lossesOf([contact, member]), 0)
   })
 
