@@ -1,5 +1,5 @@
 // Runs every scenario against every setup. To run one cell: --test-name-pattern 'partition: sidecars'
-import { after, before, describe, it } from 'node:test'
+import { before, describe, it } from 'node:test'
 import { isFull } from '../support/suites.ts'
 import { buildPrograms, missingForClusters, type Programs } from './lab/programs.ts'
 import { type Cell, cellsOf, testCell } from './scenario.ts'
@@ -27,7 +27,6 @@ describe('the guarantees', { skip: missingForClusters(), concurrency: isFull ? 5
   before(async () => {
     programs = await buildPrograms()
   })
-  after(() => programs.remove())
 
   for (const cell of cellsOf([...SCENARIOS, ...RANDOM], SETUPS)) {
     if (isSlow(cell) && !isFull) continue

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { type Checks, createChecks } from './checks.ts'
 import { withExceptions } from './exceptions.ts'
-import { type Cluster, type ClusterOptions, openCluster } from './lab/cluster.ts'
+import { type Cluster, type ClusterOptions, deployCluster } from './lab/cluster.ts'
 import type { Programs } from './lab/programs.ts'
 import type { Setup } from './setups.ts'
 
@@ -40,7 +40,7 @@ export async function withCluster<T>(
   use: (cluster: Cluster) => Promise<T>,
 ): Promise<T> {
   const { scenario, setup } = cell
-  const cluster = await openCluster(setup, programs, scenario)
+  const cluster = await deployCluster(setup, programs, scenario)
   try {
     if (scenario.nodes.length > 0) {
       await cluster.list(...scenario.nodes)

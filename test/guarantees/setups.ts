@@ -1,6 +1,7 @@
 // One adapter for each setup. It deploys rollcall as that setup's guide does, with public commands and routes only.
 import type { Peer } from '../peers/erlang/erlang.ts'
 import type { Ended } from '../support/cli-process.ts'
+import { COOKIE } from '../support/cluster.ts'
 import { isFull } from '../support/suites.ts'
 import { until } from '../support/until.ts'
 import {
@@ -12,7 +13,7 @@ import {
   type Platform,
 } from './lab/platforms.ts'
 import { missingForLambda, missingForWorkers } from './lab/programs.ts'
-import { addressOf, COOKIE, DNS_HOST, DNS_NAME, hostOf, nodeOf, ROLLCALL_HOST, type Site } from './lab/site.ts'
+import { addressOf, DNS_HOST, DNS_NAME, hostOf, nodeOf, ROLLCALL_HOST, type Site } from './lab/site.ts'
 
 /** Where a scenario departs from one `dns` source and the default options. */
 export interface Settings {

@@ -3,14 +3,14 @@
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { test } from 'node:test'
-import { clientFlags, COOKIE } from '../peers/erlang/client/client-lab.ts'
 import { startClient } from '../peers/erlang/client/erlang-client.ts'
-import { type Peer, startEpmd, startErl } from '../peers/erlang/erlang.ts'
+import type { Peer } from '../peers/erlang/erlang.ts'
+import { openCluster } from '../support/cluster.ts'
 import { untilFullMesh } from '../support/full-mesh.ts'
 import { joinReleases, missingReleases } from '../support/otp.ts'
 import { startServe } from '../support/serve-process.ts'
 import { isFull } from '../support/suites.ts'
-import { soon, until } from '../support/until.ts'
+import { until } from '../support/until.ts'
 import { startPrometheus } from './prometheus.ts'
 
 const [OTP] = joinReleases
@@ -30,25 +30,16 @@ async function readRules(): Promise<string> {
   return isFull ? shipped : shipped.replaceAll('for: 5m', `for: ${FOR_S}s`)
 }
 
-async function stop(peer: Peer): Promise<void> {
-  peer.signal('SIGTERM')
-  await assert.rejects(soon(`${peer.node} to stop`, peer.evaluate('timer:sleep(infinity)')), /ended/)
-}
-
 test('Prometheus alerts when all nodes are killed, but not for a rolling deploy or an app that is scaled to zero', {
   skip: missingReleases([OTP], 'prometheus'),
   timeout: 1_200_000,
 }, async (t) => {
-  const epmd = await startEpmd()
-  t.after(() => epmd.stop())
+  const { boot } = await openCluster(t, { otp: OTP })
   const { url } = await startServe(t, { topologies })
-  const flags = await clientFlags(OTP)
   let started = 0
 
   async function start(topology: string): Promise<Peer> {
-    const name = `app${++started}@127.0.0.1`
-    const peer = await startErl({ name, cookie: COOKIE, epmdPort: epmd.port, otp: OTP, flags })
-    t.after(() => peer.kill())
+    const peer = await boot(`app${++started}@127.0.0.1`)
     await startClient(peer, `url => "${url}", topology => ${topology}, register => true`)
     return peer
   }
@@ -70,14 +61,14 @@ test('Prometheus alerts when all nodes are killed, but not for a rolling deploy 
   }
 
   await untilConnected()
-  await stop(scaled)
+  await scaled.stop()
   // The deploys continue for longer than the rule waits, or they would prove nothing. There is one scrape a second.
   let deploys = 0
   do {
     for (const [index, old] of peers.entries()) {
       peers[index] = await start('web')
       await untilFullMesh([old, ...peers])
-      await stop(old)
+      await old.stop()
     }
     await untilConnected()
     deploys++

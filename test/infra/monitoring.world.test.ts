@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { startCli, temporaryDirectory } from '../support/cli-process.ts'
+import { startCli } from '../support/cli-process.ts'
+import { COOKIE, LOOPBACK, openCluster } from '../support/cluster.ts'
 import { serveLoopback } from '../support/loopback.ts'
-import { startEpmd, startErl } from '../peers/erlang/erlang.ts'
 import { freePort } from '../support/free-ports.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { until } from '../support/until.ts'
@@ -16,37 +16,30 @@ test('each panel shows data from real agents or a discovery function, and Promet
   skip: missingPrograms('erl', 'prometheus'),
   timeout: 300_000,
 }, async (t) => {
-  const epmd = await startEpmd()
-  const directory = await temporaryDirectory()
+  const cluster = await openCluster(t)
+  const epmd = await cluster.epmd()
   const names = ['one@127.0.0.1', 'two@127.0.0.1']
-  const peers = await Promise.all(names.map((name) => startErl({ name, cookie: 'demo', epmdPort: epmd.port })))
-  t.after(async () => {
-    await Promise.all(peers.map((peer) => peer.kill()))
-    await Promise.all([epmd.stop(), directory.remove()])
-  })
+  await Promise.all(names.map((name) => cluster.boot(name, { client: 'none' })))
   const targets: string[] = []
   // Only a controller has the metric of each node.
   for (const node of [...names, 'rollcall@127.0.0.1']) {
     const listen = `127.0.0.1:${await freePort()}`
     const config = {
       node,
-      distribution: { beam: { cookie: 'demo', mode: names.includes(node) ? 'sidecar' : 'controller' } },
+      distribution: { beam: { cookie: COOKIE, mode: names.includes(node) ? 'sidecar' : 'controller' } },
       topologies: { web: { interval: '1s', sources: [{ static: { nodes: [...names, 'gone@127.0.0.1'] } }] } },
       agent: { listen, control: `${node}.sock` },
     }
-    await writeFile(join(directory.path, `${node}.json`), JSON.stringify(config))
+    await writeFile(join(cluster.directory, `${node}.json`), JSON.stringify(config))
     const env = { ERL_EPMD_PORT: String(epmd.port) }
-    await startCli(['agent', '--config', `${node}.json`], { cwd: directory.path, env }).says(/web is formed/)
+    await startCli(['agent', '--config', `${node}.json`], { cwd: cluster.directory, env }).says(/web is formed/)
     targets.push(listen)
   }
   let status = 200
   const { url } = await serveLoopback(t, (_request, response) => void response.writeHead(status).end('[]'))
   const served = { topologies: { web: { sources: [{ http: { url, node: '{name}' } }] } } }
-  await writeFile(join(directory.path, 'rollcall.json'), JSON.stringify(served))
-  const [, host = ''] = await startCli(['serve', '--port', '0'], { cwd: directory.path }).says(
-    /on http:..(127\.0\.0\.1:\d+)\D/,
-  )
-  targets.push(host)
+  const serving = await cluster.serve(LOOPBACK, served)
+  targets.push(new URL(serving.url).host)
 
   const ask = await startPrometheus(t, targets, await readFile(join(DIRECTORY, 'rules.yaml'), 'utf8'))
 

@@ -29,7 +29,7 @@ const HOSTS = [
   { name: "Lambda's runtime client", deploy: deployLambda, skip: missingLambda() || missingPrograms('moto_server') },
 ]
 
-type Cluster = Awaited<ReturnType<typeof openCluster>>
+type Cluster = Awaited<ReturnType<typeof openReleases>>
 
 const installed = await installPackage(dirname(process.execPath))
 after(installed.remove)
@@ -51,7 +51,7 @@ describe('a rolling deploy with the Erlang client keeps one singleton, all conne
     it(`against ${name}`, { skip }, async (t) => {
       const deployed = await deploy(t, installed)
       const gate = await openGate(t, deployed.url)
-      const cluster = await openCluster(t, release, { ...deployed, url: gate.url })
+      const cluster = await openReleases(t, release, { ...deployed, url: gate.url })
       await coldStart(t, cluster)
       for (let count = 0; count < SIZE; count++) await replaceOldest(cluster)
       if (deploy === deployWorker) await surviveFaults(cluster, gate)
@@ -168,7 +168,7 @@ function assertEvents(cluster: Cluster, expected: { singletons: number; lost: re
   assert.deepEqual(actual, { ...expected, isInconsistent: false }, message)
 }
 
-async function openCluster(t: TestContext, release: BuiltRelease, { url, token }: Deployed) {
+async function openReleases(t: TestContext, release: BuiltRelease, { url, token }: Deployed) {
   const epmd = await startEpmd({ address: '127.0.0.1' })
   const all: RunningRelease[] = []
   const running: RunningRelease[] = []

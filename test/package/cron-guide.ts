@@ -4,7 +4,8 @@ import { mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
-import { COUNT_NODEDOWN, startEpmd, startErl } from '../peers/erlang/erlang.ts'
+import { COUNT_NODEDOWN } from '../peers/erlang/erlang.ts'
+import { openCluster } from '../support/cluster.ts'
 import { blocks, PLACEHOLDER } from '../support/documents.ts'
 import { untilFullMesh } from '../support/full-mesh.ts'
 import { missingPrograms } from '../support/programs.ts'
@@ -85,16 +86,15 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     const [, page = assert.fail('The guide has no such section.')] = guide.split('\n## A cron job per node\n')
     const programs = await mkdtemp(join(directory, 'programs-'))
     const { url, token, check, stop } = await deployFunction(t, page)
-    const epmd = await startEpmd()
-    t.after(() => epmd.stop())
+    const cluster = await openCluster(t)
+    const epmd = await cluster.epmd()
 
     /** Steps 2 and 3, with a directory as the machine. */
     async function setUpMachine(name: string) {
       const [shared, own] = blocks(guide, 'crontab')
       const crontab = `${own}${shared}`.replace('app@10.0.0.5', name).replace('the-token-of-step-1', token)
       const variables = Object.fromEntries([...crontab.matchAll(/^(\w+)=(.*)$/gm)].map(([, ...pair]) => pair))
-      const peer = await startErl({ name, cookie: variables.RELEASE_COOKIE, epmdPort: epmd.port })
-      t.after(() => peer.kill())
+      const peer = await cluster.boot(name, { client: 'none', cookie: variables.RELEASE_COOKIE })
       const home = await mkdtemp(join(directory, 'machine-'))
       await mkdir(join(home, 'etc/rollcall'), { recursive: true })
       await writeFile(join(home, 'etc/rollcall/rollcall.yaml'), blocks(page, 'yaml')[1].replace(EXAMPLE_URL, url))

@@ -9,8 +9,8 @@ import { fileURLToPath } from 'node:url'
 import manifest from '../../package.json' with { type: 'json' }
 import { membersDocumentSchema } from '../../core/api/documents.ts'
 import type { Host } from '../contract/contract.ts'
+import { openCluster } from '../support/cluster.ts'
 import { blocks, documents } from '../support/documents.ts'
-import { startEpmd, startErl } from '../peers/erlang/erlang.ts'
 import { missingLambda, startHandler } from '../peers/aws/lambda.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { isFull, itInFullRun } from '../support/suites.ts'
@@ -138,14 +138,11 @@ for (const node of users)
     it('make a controller that connects nodes from AWS Lambda, with the cookie in Parameter Store', {
       skip: missingLambda() || missingPrograms('erl', 'epmd'),
     }, async (t) => {
-      const epmd = await startEpmd()
+      const cluster = await openCluster(t)
+      const epmd = await cluster.epmd()
       const peers = await Promise.all(
-        ['a', 'b'].map((name) => startErl({ name: `${name}@127.0.0.1`, cookie: 'stored', epmdPort: epmd.port })),
+        ['a', 'b'].map((name) => cluster.boot(`${name}@127.0.0.1`, { client: 'none', cookie: 'stored' })),
       )
-      t.after(async () => {
-        await Promise.all(peers.map((peer) => peer.kill()))
-        await epmd.stop()
-      })
       const config = `distribution: { beam: { mode: controller, cookie: "\${RELEASE_COOKIE}", epmd: { port: ${epmd.port} } } }
 topologies: { web: { sources: [{ static: { nodes: [a@127.0.0.1, b@127.0.0.1] } }] } }`
       const network = ['-c', 'subnets=subnet-0a1b2c3d', '-c', 'securityGroups=sg-0a1b2c3d']

@@ -12,11 +12,11 @@ import { createTable, CREDENTIALS } from '../peers/aws/dynamodb-table.ts'
 import { missingLambda } from '../peers/aws/lambda.ts'
 import { startMoto } from '../peers/aws/moto.ts'
 import { startDnsdist, startNamed } from '../peers/dns/named.ts'
-import { startEpmd } from '../peers/erlang/erlang.ts'
 import { lendPort } from '../peers/kubernetes/pod.ts'
+import { openCluster } from '../support/cluster.ts'
 import { blocks, readDocument } from '../support/documents.ts'
 import { nodesIn, untilFullMesh } from '../support/full-mesh.ts'
-import { createNetwork, missingNamespaces } from '../support/namespaces.ts'
+import { missingNamespaces } from '../support/namespaces.ts'
 import { linesBelow } from '../support/printed-steps.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { itInFullRun } from '../support/suites.ts'
@@ -28,7 +28,8 @@ Object.assign(process.env, CREDENTIALS, { AWS_EC2_METADATA_DISABLED: 'true', AWS
 Object.assign(process.env, { npm_config_prefer_offline: 'true', npm_config_audit: 'false' })
 
 // AWS reserves the first addresses of a subnet.
-const ADDRESSES = ['10.77.0.4', '10.77.0.5', '10.77.0.6']
+const HOSTS = [4, 5, 6]
+const ADDRESSES = HOSTS.map((host) => `10.77.0.${host}`)
 const NODES = ADDRESSES.map((address) => `shop@${address}`)
 const NEEDS_ACCOUNT = /^npx (cdk|wrangler) /
 const [LOCAL_CONFIG] = blocks(await readDocument('docs/guides/quickstart.md'), 'yaml')
@@ -70,9 +71,9 @@ async function assertNodesConnect(t, project, url) {
   const { cwd, directory, printed, check } = project
   await buildRelease(project)
   const variables = [`ROLLCALL_URL=${url}`, /ROLLCALL_TOKEN=\S+/.exec(printed)[0], 'RELEASE_COOKIE=of-this-test']
-  const network = createNetwork(6)
-  t.after(() => network.remove())
-  const hosts = network.hosts.filter(({ address }) => ADDRESSES.includes(address))
+  const cluster = await openCluster(t, { hosts: HOSTS.at(-1) })
+  const hosts = HOSTS.map(cluster.machine)
+  await Promise.all(HOSTS.map(cluster.epmd))
   const on = ({ enter, address }, command) => {
     const script = `hostname ${address} && exec app/bin/shop ${command}`
     return [...variables, 'ERL_FLAGS=+S 1 +sbwt none', ...enter, 'unshare', '--uts', 'sh', '-c', script]
@@ -80,13 +81,12 @@ async function assertNodesConnect(t, project, url) {
   let log = ''
   for (const host of hosts) {
     await lendPort(t, host, Number(new URL(url).port))
-    const epmd = await startEpmd({ port: 4369, enter: host.enter })
     const child = spawn('env', on(host, 'start'), { cwd })
     const exited = once(child, 'exit')
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (log += chunk))
     t.after(async () => {
       child.kill('SIGKILL')
-      await Promise.all([exited, epmd.stop()])
+      await exited
     })
   }
   const observe = (host) => ({

@@ -1,6 +1,6 @@
 // The discovery function of the installed package on each of its hosts, with a registry for the topology `web`.
 import assert from 'node:assert/strict'
-import { mkdtemp, readdir, readFile, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { getRequestListener } from '@hono/node-server'
@@ -8,8 +8,8 @@ import { parse } from 'yaml'
 import { createTable, CREDENTIALS } from '../peers/aws/dynamodb-table.ts'
 import { type LambdaHost, startHandler } from '../peers/aws/lambda.ts'
 import { startMoto } from '../peers/aws/moto.ts'
-import { startCli } from '../support/cli-process.ts'
 import { serveLoopback } from '../support/loopback.ts'
+import { startServe } from '../support/serve-process.ts'
 import { type Installed, run, type RunOptions } from './installed.ts'
 
 // wrangler reads these variables when it is loaded. They keep the tests off the network.
@@ -36,10 +36,7 @@ export async function deployServe(t: TestContext, { directory }: Installed): Pro
     topologies: { web: { sources: [{ registry: {} }] } },
     auth: [{ name: 'nodes', sha256, verbs: ['read', 'plan', 'register'] }],
   }
-  await writeFile(join(cwd, 'rollcall.yaml'), JSON.stringify(config))
-  const server = startCli(['serve', '--port', '0'], { cwd, program: [process.execPath, rollcall] })
-  t.after(() => server.child.kill('SIGKILL'))
-  const [url] = await server.says(/http:\/\/127\.0\.0\.1:\d+/)
+  const { url } = await startServe(t, config, { program: [process.execPath, rollcall] })
   return { url, token }
 }
 

@@ -7,10 +7,9 @@ import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { directoryWith } from '../cli/set-up.ts'
-import { startEpmd } from '../peers/erlang/erlang.ts'
 import { lendPort } from '../peers/kubernetes/pod.ts'
+import { openCluster, type TestCluster } from '../support/cluster.ts'
 import { nodesIn } from '../support/full-mesh.ts'
-import { createNetwork } from '../support/namespaces.ts'
 import { linesBelow } from '../support/printed-steps.ts'
 import { soon } from '../support/until.ts'
 import { shell } from './cloud-account.ts'
@@ -87,13 +86,13 @@ export async function buildImage(t: TestContext, app: string): Promise<string> {
 
 /** Hosts in one network. Each can run one release at a time, and keeps the output of all of them. */
 export async function openHosts(t: TestContext, count: number) {
-  const network = createNetwork(count)
-  t.after(() => network.remove())
-  return await Promise.all(network.hosts.map((host) => openHost(t, host)))
+  const cluster = await openCluster(t, { hosts: count })
+  return await Promise.all(Array.from({ length: count }, (_, index) => openHost(t, cluster, index + 1)))
 }
 
-async function openHost(t: TestContext, host) {
-  const epmd = await startEpmd({ port: 4369, enter: host.enter })
+async function openHost(t: TestContext, cluster: TestCluster, number: number) {
+  const host = cluster.machine(number)
+  await cluster.epmd(number)
   const ports = new Set<number>()
   let output = ''
   let current
@@ -104,7 +103,7 @@ async function openHost(t: TestContext, host) {
     await soon(`the release on ${host.address} to stop`, current?.exited)
   }
 
-  t.after(() => Promise.all([stop('SIGKILL'), epmd.stop()]))
+  t.after(() => stop('SIGKILL'))
   return {
     node: `shop@${host.address}`,
     stop,

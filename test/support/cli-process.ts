@@ -29,6 +29,10 @@ export interface Running {
   ended: Promise<Ended>
   /** Resolves when `pattern` appears on stdout or stderr. Rejects if the process ends first. */
   says: (pattern: RegExp) => Promise<RegExpExecArray>
+  /** Its stderr so far. */
+  log: () => string
+  /** Sends SIGKILL, and waits for its end. */
+  kill: () => Promise<Ended>
 }
 
 export interface CliOptions {
@@ -80,7 +84,16 @@ export function startCli(
     })
     return soon(`${pattern} from rollcall ${args.join(' ')}`, said, WORD_MS)
   }
-  return { child, ended, says }
+  return {
+    child,
+    ended,
+    says,
+    log: () => text.stderr,
+    kill() {
+      kill('SIGKILL')
+      return ended
+    },
+  }
 }
 
 /** Runs the command line and waits for its end. */

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
-import { startCli, temporaryDirectory } from './cli-process.ts'
+import { type CliOptions, type Running, startCli, temporaryDirectory } from './cli-process.ts'
 import { until } from './until.ts'
 
 /** The `auth` section for these tokens, each with all scopes and named after itself. */
@@ -14,16 +14,32 @@ export function authFor(...tokens: string[]): object[] {
   }))
 }
 
-/** Starts `rollcall serve` with a config that the test can change. */
-export async function startServe(t: TestContext, config: object) {
-  const directory = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(config) })
+/** The port of `rollcall serve` on a host of its own. */
+export const SERVE_PORT = 8787
+
+interface Launch {
+  /** Where the config is written. A registry's database is beside it. */
+  readonly file: string
+  /** The address of a host of its own. By default it listens on a free port of the loopback. */
+  readonly address?: string
+  /** Starts `rollcall` with these arguments. */
+  readonly start: (args: string[]) => Running
+}
+
+/** Starts `rollcall serve` on the loopback until the test ends. A cluster's `serve` starts it on one of its hosts. */
+export async function startServe(t: Pick<TestContext, 'after'>, config: object, options: Omit<CliOptions, 'cwd'> = {}) {
+  const directory = await temporaryDirectory()
   t.after(() => directory.remove())
-  const file = join(directory.path, 'rollcall.yaml')
-  const running = startCli(['serve', '--port', '0'], { cwd: directory.path })
-  let stderr = ''
-  running.child.stderr?.on('data', (chunk: string) => (stderr += chunk))
+  const start = (args: string[]) => startCli(args, { ...options, cwd: directory.path })
+  return await launchServe(config, { file: join(directory.path, 'rollcall.yaml'), start })
+}
+
+/** Starts `rollcall serve` with a config that the test can change, and waits until it listens. */
+export async function launchServe(config: object, { file, address, start }: Launch) {
+  await writeFile(file, JSON.stringify(config))
+  const running = start(['serve', '--config', file, ...(address ? ['--host', address] : ['--port', '0'])])
   const [, url = ''] = await running.says(/listens on (\S+)\. /)
-  const results = () => stderr.match(/^.*"type":"reload.*\n/gm) ?? []
+  const results = () => running.log().match(/^.*"type":"reload.*\n/gm) ?? []
 
   /** Replaces the config, and sends SIGHUP. */
   async function signal(next: object | string): Promise<void> {
@@ -37,7 +53,7 @@ export async function startServe(t: TestContext, config: object) {
   async function reload(next: object | string): Promise<Record<string, string>> {
     const before = results().length
     await signal(next)
-    await until('the result of the reload', () => results().length > before, { intervalMs: 2, hint: () => stderr })
+    await until('the result of the reload', () => results().length > before, { intervalMs: 2, hint: running.log })
     return JSON.parse(results()[before] ?? '')
   }
 

@@ -1,50 +1,47 @@
 // What a scenario can do to a cluster, in any setup. A node is named by the number of its host.
 import assert from 'node:assert/strict'
-import { type Epmd, type Peer, startEpmd, startErl } from '../../peers/erlang/erlang.ts'
+import type { Peer } from '../../peers/erlang/erlang.ts'
+import { COOKIE } from '../../support/cluster.ts'
 import { isFullMesh } from '../../support/full-mesh.ts'
 import { soon, until } from '../../support/until.ts'
 import type { Settings, Setup } from '../setups.ts'
 import type { Programs } from './programs.ts'
 import { type Fault, healthyLosses, peersOf } from './record.ts'
-import { addressOf, COOKIE, DNS_NAME, NODE_HOSTS, nodeOf, openSite, ROLLCALL_HOST, ZONE } from './site.ts'
+import { addressOf, DNS_NAME, NODE_HOSTS, openSite, ROLLCALL_HOST, ZONE } from './site.ts'
 
 export interface ClusterOptions extends Settings {
   /** Whether the nodes give up a silent peer after about 12 s instead of a minute. */
   readonly hasShortTicks?: boolean
 }
 
-export type Cluster = Awaited<ReturnType<typeof openCluster>>
+export type Cluster = Awaited<ReturnType<typeof deployCluster>>
 
-const EPMD_PORT = 4369
 // A controller polls when the TTL expires, so this gives all setups the same polling interval.
 export const TTL_S = 5
-const SMALL_VM = '+S 1 +sbwt none +sbwtdcpu none +sbwtdio none'.split(' ')
 const ONE_LINE_LOG = ['-kernel', 'logger', '[{handler,default,logger_std_h,#{formatter=>{logger_formatter,#{}}}}]']
 // A log line of a command, the message of a failed command, or a log line of the Erlang client.
 const WARNING = /"level":([45]0|"warn"|"error"),|^\d [^{]|^\S+ \S+ (warning|error): rollcall/
 
 /** Creates the hosts. Neither rollcall nor a node runs yet. */
-export async function openCluster(setup: Setup, programs: Programs, options: ClusterOptions) {
+export async function deployCluster(setup: Setup, programs: Programs, options: ClusterOptions) {
   const site = await openSite(programs)
   const deployment = await Promise.try(() => setup.deploy(site, options)).catch(async (error) => {
     await site.close()
     throw error
   })
   const ticks = options.hasShortTicks ? ['-kernel', 'net_ticktime', '12'] : []
-  const flags = [...SMALL_VM, ...ONE_LINE_LOG, ...ticks, ...programs.flags]
-  /** The hosts that are on. */
-  const epmds = new Map<number, Epmd>()
+  const flags = [...ONE_LINE_LOG, ...ticks, ...programs.flags]
+  const poweredOn = new Set<number>()
   const running = new Map<number, Peer>()
   const suspended = new Set<number>()
   /** The hosts that run no part of rollcall. */
   const passive = new Set<number>()
-  const everStarted: Peer[] = []
   const faults: Fault[] = []
   let isRollcallUp = false
 
   const node = (host: number) => running.get(host) ?? assert.fail(`no node runs on host ${host}`)
   const awake = (hosts: Iterable<number>) => [...hosts].filter((host) => !suspended.has(host)).toSorted((a, b) => a - b)
-  const withRollcall = () => awake(epmds.keys()).filter((host) => !passive.has(host))
+  const withRollcall = () => awake(poweredOn).filter((host) => !passive.has(host))
 
   /** Records that the connections between two groups may end from now on. Returns a function that ends this. */
   function beginFault(some: readonly number[], others: readonly number[] = NODE_HOSTS): () => void {
@@ -60,9 +57,10 @@ export async function openCluster(setup: Setup, programs: Programs, options: Clu
   }
 
   async function powerOn(host: number, cookie = COOKIE): Promise<void> {
-    if (epmds.has(host)) return
+    if (poweredOn.has(host)) return
     site.machine(host).plug(true)
-    epmds.set(host, await startEpmd({ port: EPMD_PORT, enter: site.machine(host).enter }))
+    await site.epmd(host)
+    poweredOn.add(host)
     if (passive.has(host)) return
     deployment.configureHost?.(host, cookie)
     if (isRollcallUp) await deployment.startOnHost?.(host)
@@ -70,13 +68,11 @@ export async function openCluster(setup: Setup, programs: Programs, options: Clu
 
   async function boot(host: number, cookie = COOKIE): Promise<void> {
     await powerOn(host, cookie)
-    const enter = site.enter(host)
     const ofSetup = passive.has(host) ? [] : (deployment.flags ?? [])
     const withApp = [...flags, ...ofSetup, '-s', 'recorder']
-    const starting = startErl({ name: nodeOf(host), cookie, epmdPort: EPMD_PORT, enter, flags: withApp })
+    const starting = site.boot(host, { cookie, flags: withApp })
     const peer = await soon(`the application on host ${host} to start`, starting)
     running.set(host, peer)
-    everStarted.push(peer)
   }
 
   async function kill(host: number): Promise<void> {
@@ -90,8 +86,8 @@ export async function openCluster(setup: Setup, programs: Programs, options: Clu
     site.machine(host).plug(false)
     await site.end([host], 'SIGKILL')
     await kill(host)
-    await epmds.get(host)?.stop()
-    epmds.delete(host)
+    await site.stopEpmd(host)
+    poweredOn.delete(host)
     // Otherwise the kernel would close the old connections when the cable is back.
     site.machine(host).reboot()
     site.machine(host).plug(false)
@@ -103,7 +99,7 @@ export async function openCluster(setup: Setup, programs: Programs, options: Clu
   }
 
   function logLines(): string[] {
-    const ofNodes = everStarted.flatMap((peer) =>
+    const ofNodes = site.nodes.flatMap((peer) =>
       peer
         .output()
         .replaceAll(/^(?=.)/gm, `${peer.node} `)
@@ -150,8 +146,7 @@ export async function openCluster(setup: Setup, programs: Programs, options: Clu
       const endFault = beginFault([host])
       const peer = node(host)
       await deployment.beforeStop?.(host)
-      peer.signal('SIGTERM')
-      await assert.rejects(soon(`node ${host} to stop`, peer.evaluate('timer:sleep(infinity)')), /ended/)
+      await peer.stop()
       await site.end([host], 'SIGTERM')
       await powerOff(host)
       endFault()
@@ -211,14 +206,10 @@ export async function openCluster(setup: Setup, programs: Programs, options: Clu
       await until(`${some.join()} to lose ${others.join()}`, () => !isLinked(some, others) && !isLinked(others, some))
     },
 
-    healthyLosses: () => healthyLosses(everStarted, faults),
+    healthyLosses: () => healthyLosses(site.nodes, faults),
     /** The warnings and errors of rollcall, including the Erlang client. */
     warnings: () => logLines().filter((line) => WARNING.test(line)),
 
-    async close(): Promise<void> {
-      await Promise.all(everStarted.map((peer) => peer.kill()))
-      await Promise.all(Array.from(epmds.values(), (epmd) => epmd.stop()))
-      await site.close()
-    },
+    close: () => site.close(),
   }
 }

@@ -34,12 +34,7 @@ const TABLE = 'leases'
 
 /** `rollcall serve`. */
 export function openServer(site: Site): Platform {
-  return {
-    start(web) {
-      site.configure(ROLLCALL_HOST, { topologies: { web }, auth: 'none' })
-      return site.rollcall(ROLLCALL_HOST, 'serve', '--host', addressOf(ROLLCALL_HOST)).says(/listens on/)
-    },
-  }
+  return { start: (web) => site.serve(ROLLCALL_HOST, { topologies: { web }, auth: 'none' }) }
 }
 
 /** workerd, with dnsdist for DNS over HTTPS. `wrapper` is a main module that imports the Worker as `worker.js`. */

@@ -2,21 +2,21 @@
 import { join } from 'node:path'
 import { pack } from '../../package/installed.ts'
 import { missingLambda, missingStack } from '../../peers/aws/lambda.ts'
-import { compile, compileClient } from '../../peers/erlang/client/erlang-client.ts'
+import { compile, sharedClient } from '../../peers/erlang/client/erlang-client.ts'
 import { missingNamespaces } from '../../support/namespaces.ts'
 import { defaultRelease } from '../../support/otp.ts'
 import { missingPrograms } from '../../support/programs.ts'
+import { buildOnce } from '../../support/shared-build.ts'
 import { buildLambda, buildWorker, type Project, type WorkerProject } from './projects.ts'
 
 export interface Programs {
   /** The file of the `rollcall` command. */
   readonly cli: string
-  /** The flags of `erl` that load the Erlang client and the recorder. */
+  /** The flags of `erl` that load the recorder. */
   readonly flags: readonly string[]
   /** Each project is built at its first use. */
   worker(): Promise<WorkerProject>
   lambda(): Promise<Project>
-  remove(): Promise<void>
 }
 
 /** `false`, or what this machine lacks to run a cluster. */
@@ -33,16 +33,17 @@ export function missingForLambda(): string | false {
 }
 
 export async function buildPrograms(): Promise<Programs> {
-  const { directory, flags, remove } = await compileClient(defaultRelease)
-  await compile(defaultRelease, directory, join(import.meta.dirname, 'recorder.erl'))
   const { cli } = await pack()
-  let worker: Promise<WorkerProject> | undefined
-  let lambda: Promise<Project> | undefined
+  const flags = await buildOnce('recorder', async (directory) => {
+    await compile(defaultRelease, directory, join(import.meta.dirname, 'recorder.erl'))
+    return ['-pa', directory]
+  })
+  // Otherwise a benchmark would time the compiler with the first node.
+  await sharedClient(defaultRelease)
   return {
     cli,
     flags,
-    worker: () => (worker ??= buildWorker(cli, directory)),
-    lambda: () => (lambda ??= buildLambda(cli, directory)),
-    remove,
+    worker: () => buildOnce('worker', (directory) => buildWorker(cli, directory)),
+    lambda: () => buildOnce('lambda', (directory) => buildLambda(cli, directory)),
   }
 }

@@ -1,12 +1,10 @@
 // What the benchmarks of the Erlang client share: `rollcall serve` as a process, and the two clients to compare.
 import { existsSync } from 'node:fs'
-import { mkdtemp, readdir, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { compile } from '../../peers/erlang/client/erlang-client.ts'
-import { freePort } from '../../support/free-ports.ts'
+import { createCluster, LOOPBACK } from '../../support/cluster.ts'
 import { defaultRelease } from '../../support/otp.ts'
-import { until } from '../../support/until.ts'
-import { startNode } from './child.ts'
 import { makeRelease } from './erlang-client.ts'
 
 const CLI = 'dist/agent/cli.js'
@@ -27,24 +25,18 @@ export function missingBuild({ root }: Place): string | false {
   return !existsSync(join(root, CLI)) && 'needs npm run build'
 }
 
-/** Runs `work` beside a new `rollcall serve`. `log` is the path of its log. */
+/** Runs `work` beside a new `rollcall serve`. `log` returns its log so far. */
 export async function withServe<Result>(
-  { root, directory }: Place,
+  { root }: Place,
   topologies: object,
-  work: (url: string, log: string, pid: number) => Promise<Result>,
+  work: (url: string, log: () => string, pid: number) => Promise<Result>,
 ): Promise<Result> {
-  const home = await mkdtemp(join(directory, 'serve-'))
-  const config = join(home, 'rollcall.json')
-  const log = join(home, 'serve.log')
-  await writeFile(config, JSON.stringify({ topologies }))
-  const port = await freePort()
-  const url = `http://127.0.0.1:${port}`
-  const server = startNode([CLI, 'serve', '--config', config, '--port', String(port)], { root, log })
+  const cluster = await createCluster({ cli: join(root, CLI) })
   try {
-    await until('rollcall serve to respond', async () => (await fetch(`${url}/healthz`)).ok)
-    return await work(url, log, server.pid)
+    const { url, log, child } = await cluster.serve(LOOPBACK, { topologies })
+    return await work(url, log, child.pid)
   } finally {
-    await server.end()
+    await cluster.close()
   }
 }
 

@@ -1,7 +1,6 @@
 // The requests of Erlang clients in a cluster in which nothing happens, against the released client. All clusters run
 // side by side. The clients add jitter to their timers, so equal clients can differ by a few requests. Their CPU time
 // is compared with that of nodes that poll DNS.
-import { readFile } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 import { untilFullMesh } from '../../support/full-mesh.ts'
 import { missingPrograms } from '../../support/programs.ts'
@@ -82,16 +81,15 @@ function measure(place: Place, flags: readonly string[], source: Source): Promis
       await Promise.all(nodes.map(({ evaluate }) => evaluate(start)))
       await untilFullMesh(nodes)
       await delay(WARM_UP_MS)
-      const before = await methodsIn(log)
+      const before = methodsIn(log())
       await delay(MEASURED_MS)
-      return (await methodsIn(log)).slice(before.length)
+      return methodsIn(log()).slice(before.length)
     })
   })
 }
 
-async function methodsIn(log: string): Promise<string[]> {
-  const text = await readFile(log, 'utf8')
-  return text.match(/(?<="method":")\w+/g) ?? []
+function methodsIn(log: string): string[] {
+  return log.match(/(?<="method":")\w+/g) ?? []
 }
 
 function formatMethods(methods: readonly string[]): string {

@@ -86,7 +86,6 @@ async function measureAll(cells: readonly Cell[]): Promise<(Cell & Sample)[]> {
   }
 
   await Promise.all(Array.from({ length: Math.min(CLUSTERS, queue.length) }, (_, worker) => work(worker)))
-  await programs.remove()
   if (failures.length > 0) throw new AggregateError(failures, `${failures.length} clusters did not recover.`)
   return samples
 }

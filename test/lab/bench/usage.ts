@@ -36,7 +36,6 @@ export async function usageFigures(): Promise<(Figure | Skipped)[]> {
     measureSmall(programs),
   ] as const
   await Promise.allSettled(runs)
-  await programs.remove()
   const [workers, lambda, small] = await Promise.all(runs)
   return [
     ...platformFigures('Workers', workers, small.loneOnWorkers),

@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline'
 import { parseIpv4 } from '../../../core/model/node-name.ts'
 import { freePort } from '../../support/free-ports.ts'
 import { defaultRelease, environmentOf } from '../../support/otp.ts'
-import { until } from '../../support/until.ts'
+import { soon, until } from '../../support/until.ts'
 
 /** A private epmd, with a function to end it. */
 export interface Epmd {
@@ -29,6 +29,8 @@ export interface Peer {
   signal(name: NodeJS.Signals): void
   /** Sends `SIGSTOP`, and waits until the process has stopped. Until then, its other threads still answer. */
   freeze(): Promise<void>
+  /** Sends `SIGTERM`, as a deploy does, and waits for the end of the graceful shutdown. */
+  stop(): Promise<void>
   /** Kills the process by its pid, and waits for its end. */
   kill(): Promise<void>
 }
@@ -184,6 +186,7 @@ async function startPeer(options: PeerOptions, program: string, flags: readonly 
     output: () => output,
     signal: (name) => void child.kill(name),
     freeze: () => freeze(child),
+    stop: () => soon(`${options.name} to stop`, end(child, 'SIGTERM')),
     kill: () => end(child),
   }
 }
@@ -227,10 +230,10 @@ function lineOf(child: ChildProcess, stream: NodeJS.ReadableStream, pattern: Reg
   })
 }
 
-async function end(child: ChildProcess): Promise<void> {
+async function end(child: ChildProcess, signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return
   const exited = once(child, 'exit')
-  child.kill('SIGKILL')
+  child.kill(signal)
   await exited
 }
 

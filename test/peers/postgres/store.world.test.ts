@@ -10,8 +10,8 @@ import { claim, type Lease, type LeaseChange } from '../../../core/api/lease.ts'
 import type { RegistryOptions } from '../../../core/sources/registry.ts'
 import { openPostgresStore } from '../../../functions/stores/postgres.ts'
 import type { Decide, StoreOptions } from '../../../functions/stores/store.ts'
-import { startCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { createFakeLog } from '../../support/fakes.ts'
+import { startServe } from '../../support/serve-process.ts'
 import { type Postgres, startPgbouncer, startPostgres } from './postgres.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { until } from '../../support/until.ts'
@@ -52,14 +52,9 @@ suite('The leases in a real PostgreSQL', { skip: missingPrograms('postgres'), ti
   /** Starts a function in a process of its own. */
   async function serve(t: TestContext, database = server.url) {
     const sources = [{ registry: { store: 'postgres', url: '${DATABASE_URL}', ttl: '10m' } }]
-    const directory = await temporaryDirectory({
-      'rollcall.yaml': JSON.stringify({ topologies: { web: { interval: '100ms', sources } }, log: { level: 'error' } }),
-    })
-    t.after(() => directory.remove())
-    const running = startCli(['serve', '--port', '0'], { cwd: directory.path, env: { DATABASE_URL: database } })
-    t.after(() => running.child.kill('SIGKILL'))
-    const [url] = await running.says(/http:\/\/127\.0\.0\.1:\d+/)
-    return { ...running, members: `${url}/v1/topologies/web/members` }
+    const config = { topologies: { web: { interval: '100ms', sources } }, log: { level: 'error' } }
+    const running = await startServe(t, config, { env: { DATABASE_URL: database } })
+    return { ...running, members: `${running.url}/v1/topologies/web/members` }
   }
 
   test('stay after their registration was confirmed, if the server or a function is killed in the middle of writes', async (t) => {

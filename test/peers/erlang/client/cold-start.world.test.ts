@@ -3,13 +3,12 @@ import { test } from 'node:test'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
+import { openCluster } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
-import { defaultRelease } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { createMemoryLog } from '../../../support/scripted.ts'
 import { isFull } from '../../../support/suites.ts'
-import { startEpmd, startErl } from '../erlang.ts'
-import { compileClient, startClient } from './erlang-client.ts'
+import { startClient } from './erlang-client.ts'
 
 const STARTS = isFull ? 20 : 3
 
@@ -17,10 +16,7 @@ test('three nodes that start together with a new function connect without a seco
   skip: missingPrograms('erl'),
   timeout: 600_000,
 }, async (t) => {
-  const epmd = await startEpmd()
-  t.after(() => epmd.stop())
-  const { flags, remove } = await compileClient(defaultRelease)
-  t.after(remove)
+  const { boot } = await openCluster(t)
   const config = parseConfig(
     { topologies: { web: { interval: '1h', sources: [{ registry: {} }] } } },
     { file: 'test', env: {} },
@@ -30,7 +26,7 @@ test('three nodes that start together with a new function connect without a seco
     const directory = await temporaryDirectory({})
     const { url, close } = await serve({ config, log: createMemoryLog(), port: 0, folder: directory.path })
     const names = ['a', 'b', 'c'].map((name) => `${name}${round}@127.0.0.1`)
-    const peers = await Promise.all(names.map((name) => startErl({ name, cookie: 'cold', epmdPort: epmd.port, flags })))
+    const peers = await Promise.all(names.map((name) => boot(name)))
     try {
       const startedAt = performance.now()
       await Promise.all(peers.map((peer) => startClient(peer, `url => "${url}", topology => web, register => true`)))

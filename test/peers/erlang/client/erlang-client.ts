@@ -42,9 +42,9 @@ export function sharedClient(otp: string, version: ClientVersion = 'current'): P
 }
 
 /** A copy of the compiled client, to which a test can add modules. */
-export async function compileClient(otp: string, version?: ClientVersion): Promise<CompiledClient> {
+export async function compileClient(otp: string): Promise<CompiledClient> {
   const directory = await mkdtemp(join(tmpdir(), 'rollcall-erlang-'))
-  await cp(await sharedClient(otp, version), directory, { recursive: true })
+  await cp(await sharedClient(otp), directory, { recursive: true })
   return { flags: ['-pa', directory], directory, remove: () => rm(directory, { recursive: true }) }
 }
 

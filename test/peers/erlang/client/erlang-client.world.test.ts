@@ -1,42 +1,28 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { startCli, temporaryDirectory } from '../../../support/cli-process.ts'
+import { createCluster, LOOPBACK, type TestCluster } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
-import { COUNT_NODEDOWN, type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
-import { freePort } from '../../../support/free-ports.ts'
-import { type CompiledClient, compileClient, lossesOf, startClient } from './erlang-client.ts'
+import { COUNT_NODEDOWN, type Peer } from '../erlang.ts'
+import { lossesOf, startClient } from './erlang-client.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 
 for (const otp of releases) {
   describe(`the client for Erlang on OTP ${otp}`, { skip: missingReleases([otp]), timeout: 600_000 }, () => {
-    const all: Peer[] = []
     const peers: Peer[] = []
-    let epmd: Epmd
-    let client: CompiledClient
-    let directory: Awaited<ReturnType<typeof temporaryDirectory>>
-    let port = 0
+    let cluster: TestCluster
+    let url = ''
 
     before(async () => {
-      epmd = await startEpmd()
-      client = await compileClient(otp)
+      cluster = await createCluster({ otp })
       const config = { topologies: { web: { interval: '500ms', sources: [{ registry: { ttl: '6s' } }] } } }
-      directory = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(config) })
-      port = await freePort()
-      await startCli(['serve', '--port', String(port)], { cwd: directory.path }).says(/serving/)
+      url = (await cluster.serve(LOOPBACK, config)).url
     })
-
-    after(async () => {
-      await Promise.all(all.map((peer) => peer.kill()))
-      await directory?.remove()
-      await client?.remove()
-      await epmd?.stop()
-    })
+    after(() => cluster?.close())
 
     async function start(name: string): Promise<Peer> {
-      const peer = await startErl({ name, cookie: 'client', epmdPort: epmd.port, otp, flags: client.flags })
-      all.push(peer)
-      await startClient(peer, `url => "http://127.0.0.1:${port}", topology => web, register => true`)
+      const peer = await cluster.boot(name)
+      await startClient(peer, `url => "${url}", topology => web, register => true`)
       return peer
     }
 

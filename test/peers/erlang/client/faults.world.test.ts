@@ -10,21 +10,20 @@ import { dirname } from 'node:path'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
+import { openCluster } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { nowhere, serveLoopback, serveSigningProxy } from '../../../support/loopback.ts'
 import { startUpstream, type Upstream } from '../../../support/upstream.ts'
 import { blocks } from '../../../support/documents.ts'
 import { createMemoryLog } from '../../../support/scripted.ts'
 import { makeCertificates } from '../../../support/certificates.ts'
-import { COUNT_NODEDOWN, type Peer, startElixir, startEpmd, startErl } from '../erlang.ts'
+import { COUNT_NODEDOWN, type Peer } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
-import { clientFlags } from './client-lab.ts'
-import { type CompiledClient, compileClient, lossesOf, startClient } from './erlang-client.ts'
-import { defaultRelease, missingReleases, releases } from '../../../support/otp.ts'
+import { lossesOf, startClient } from './erlang-client.ts'
+import { missingReleases, releases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
 
-const COOKIE = 'faults'
 const QUERY = 'app.mesh.test'
 const [FIRST, SECOND, THIRD] = ['127.0.0.11', '127.0.0.12', '127.0.0.13'] as const
 const ALL = [FIRST, SECOND, THIRD]
@@ -32,16 +31,13 @@ const ALL = [FIRST, SECOND, THIRD]
 const REQUEST_PLAN = 'rollcall_agent ! {nodedown, guest@host, []}'
 
 describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), timeout: 600_000 }, () => {
-  let client: CompiledClient
   let upstream: Upstream
 
   before(async () => {
-    client = await compileClient(defaultRelease)
     upstream = await startUpstream()
   })
 
   after(async () => {
-    await client?.remove()
     await upstream?.close()
   })
 
@@ -55,14 +51,9 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
 
   /** Starts nodes that DNS can list: all have the basename `app`, and the same port at different addresses. They need no epmd. */
   async function startNodes(t: TestContext, addresses: readonly string[]): Promise<Peer[]> {
-    const flags = ['-erl_epmd_port', String(await freePort()), ...client.flags]
-    return await Promise.all(
-      addresses.map(async (address) => {
-        const peer = await startErl({ name: `app@${address}`, cookie: COOKIE, epmdPort: await freePort(), flags })
-        t.after(() => peer.kill())
-        return peer
-      }),
-    )
+    const { boot } = await openCluster(t, { flags: ['-erl_epmd_port', String(await freePort())] })
+    const epmdPort = await freePort()
+    return await Promise.all(addresses.map((address) => boot(`app@${address}`, { epmdPort })))
   }
 
   const dns = () => ({
@@ -92,15 +83,9 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
         proxy.closeAllConnections()
         proxy.close()
       })
-      const { flags, remove } = await compileClient(otp)
-      t.after(remove)
-      const epmd = await startEpmd()
-      t.after(() => epmd.stop())
+      const { boot } = await openCluster(t, { otp })
       const names = ['one', 'two', 'stranger'].map((name) => `${name}@127.0.0.1`)
-      const peers = await Promise.all(
-        names.map((name) => startErl({ name, cookie: COOKIE, epmdPort: epmd.port, flags, otp })),
-      )
-      t.after(() => Promise.all(peers.map((peer) => peer.kill())))
+      const peers = await Promise.all(names.map((name) => boot(name)))
       const secure = `https://127.0.0.1:${(proxy.address() as AddressInfo).port}`
       const optionsFor = (ca: string) =>
         `url => "${secure}", topology => web, register => true, cacertfile => "${dirname(tls.ca)}/${ca}"`
@@ -128,14 +113,8 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     const served = await serve({ config, log: createMemoryLog(), port: 0 })
     t.after(served.close)
     const { url, tokens } = await serveSigningProxy(t, served.url)
-    const epmd = await startEpmd()
-    t.after(() => epmd.stop())
-    const peers = await Promise.all(
-      ['a', 'b'].map((name) =>
-        startErl({ name: `${name}@127.0.0.1`, cookie: COOKIE, epmdPort: epmd.port, flags: client.flags }),
-      ),
-    )
-    t.after(() => Promise.all(peers.map((peer) => peer.kill())))
+    const { boot } = await openCluster(t)
+    const peers = await Promise.all(['a', 'b'].map((name) => boot(`${name}@127.0.0.1`)))
     for (const peer of peers)
       await startClient(peer, `url => "${url}", topology => web, register => true, token => "of-the-nodes"`)
     await untilFullMesh(peers)
@@ -324,12 +303,9 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     it(`takes options as Elixir writes them, and refuses others with a string, on OTP ${otp}`, {
       skip: missingReleases([otp]),
     }, async (t) => {
-      const epmd = await startEpmd()
-      t.after(() => epmd.stop())
+      const { boot } = await openCluster(t, { otp })
       const url = await serveWeb(t, { registry: { store: 'memory' } })
-      const flags = await clientFlags(otp)
-      const peer = await startElixir({ name: 'app@127.0.0.1', cookie: COOKIE, epmdPort: epmd.port, otp, flags })
-      t.after(() => peer.kill())
+      const peer = await boot('app@127.0.0.1', { isElixir: true })
       const refusal = 'Process.flag(:trap_exit, true); :rollcall.start_link(url: "a.test", topology: "web")'
       assert.match(await peer.evaluate(refusal), /{:rollcall, "Invalid option url: \\"a\.test/)
       await peer.evaluate(`{:ok, _} = :supervisor.start_child(:kernel_sup, :rollcall.child_spec(
@@ -346,15 +322,9 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     const readme = await readFile(new URL('../../../../clients/erlang/README.md', import.meta.url), 'utf8')
     const elixir = blocks(readme, 'elixir').find((text) => text.startsWith('children')) ?? ''
     const erlang = blocks(readme, 'erlang').find((text) => text.startsWith('Client')) ?? ''
-    const epmd = await startEpmd()
-    t.after(() => epmd.stop())
+    const { boot } = await openCluster(t)
     const url = await serveWeb(t, { registry: { store: 'memory' } })
-    const common = { cookie: COOKIE, epmdPort: epmd.port, flags: client.flags }
-    const [one, two] = await Promise.all([
-      startElixir({ name: 'elixir@127.0.0.1', ...common }),
-      startErl({ name: 'erlang@127.0.0.1', ...common }),
-    ])
-    t.after(() => Promise.all([one.kill(), two.kill()]))
+    const [one, two] = await Promise.all([boot('elixir@127.0.0.1', { isElixir: true }), boot('erlang@127.0.0.1')])
     await one.evaluate(`System.put_env("ROLLCALL_URL", "${url}")
       spawn(fn -> (${elixir.replace(/\n\n/, ';')}); Process.sleep(:infinity) end)`)
     await two.evaluate(`os:putenv("ROLLCALL_URL", "${url}"),

@@ -3,13 +3,13 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { buffer } from 'node:stream/consumers'
 import { describe, it, type TestContext } from 'node:test'
 import { createHandler } from '../../../../functions/lambda-host.ts'
+import { openCluster } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { serveLoopback } from '../../../support/loopback.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import { eventOf } from '../../aws/lambda.ts'
-import { startEpmd, startErl } from '../erlang.ts'
-import { compileClient, startClient } from './erlang-client.ts'
+import { startClient } from './erlang-client.ts'
 
 type Handler = Awaited<ReturnType<typeof createHandler>>
 
@@ -56,16 +56,8 @@ async function serveLambda(t: TestContext, first: object) {
 
 /** Starts the nodes A and B, which have the client's code but do not run it yet. */
 async function startNodes(t: TestContext, otp: string, client: 'current' | '0.3.0') {
-  const epmd = await startEpmd()
-  t.after(() => epmd.stop())
-  const { flags, remove } = await compileClient(otp, client)
-  t.after(remove)
-  async function start(name: string) {
-    const peer = await startErl({ name, cookie: 'hosts', epmdPort: epmd.port, flags, otp })
-    t.after(() => peer.kill())
-    return peer
-  }
-  return await Promise.all([start(A), start(B)])
+  const { boot } = await openCluster(t, { otp })
+  return await Promise.all([boot(A, { client }), boot(B, { client })])
 }
 
 for (const otp of releases) {

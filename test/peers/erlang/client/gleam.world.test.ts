@@ -6,18 +6,16 @@ import { join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
 import { createClient } from '../../../../clients/typescript/client.ts'
-import { startCli, temporaryDirectory } from '../../../support/cli-process.ts'
+import { COOKIE, createCluster, LOOPBACK, type TestCluster } from '../../../support/cluster.ts'
 import { blocks, readDocument } from '../../../support/documents.ts'
-import { freePort } from '../../../support/free-ports.ts'
 import { environmentOf, missingReleases, releases } from '../../../support/otp.ts'
 import { soon, until } from '../../../support/until.ts'
-import { type Epmd, startEpmd, startErl } from '../erlang.ts'
+import type { Epmd } from '../erlang.ts'
 import { startClient } from './erlang-client.ts'
 import { writeFiles, writeLibraries } from './gleam-libraries.ts'
 
 const CLIENT = join(import.meta.dirname, '../../../../clients/erlang/rollcall')
 const TOKEN = 'token-of-the-gleam-node'
-const COOKIE = 'gleam'
 // Killing gleam would leave its node running. This ends the node when stdin closes, also if the test is killed.
 const HALT_AT_EOF = `-eval 'spawn(fun() -> io:get_line(""), halt() end)'`
 // Without this, a node that fails at its start could halt before it has written its log.
@@ -53,36 +51,31 @@ function flagsOf(node: string): string {
 for (const otp of releases) {
   const skip = missingReleases([otp], 'gleam')
   describe(`the README's Gleam example on OTP ${otp}`, { skip, timeout: 600_000 }, () => {
-    let directory: Awaited<ReturnType<typeof temporaryDirectory>>
+    let cluster: TestCluster
     let epmd: Epmd
     let project = ''
     let url = ''
 
     before(async () => {
-      epmd = await startEpmd()
-      directory = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(CONFIG) })
-      project = join(directory.path, 'app')
-      const [cluster = '', main = ''] = blocks(await readDocument('clients/erlang/README.md'), 'gleam')
-      await writeLibraries(join(directory.path, 'libraries'))
+      cluster = await createCluster({ otp })
+      epmd = await cluster.epmd()
+      project = join(cluster.directory, 'app')
+      const [child = '', main = ''] = blocks(await readDocument('clients/erlang/README.md'), 'gleam')
+      await writeLibraries(join(cluster.directory, 'libraries'))
       await writeFiles(project, {
         'gleam.toml': MANIFEST,
-        'src/cluster.gleam': cluster,
+        'src/cluster.gleam': child,
         'src/app.gleam': withMarker(main),
       })
       await promisify(execFile)('gleam', ['build', '--warnings-as-errors'], inProject())
-      const port = await freePort()
-      url = `http://127.0.0.1:${port}`
-      await startCli(['serve', '--port', String(port)], { cwd: directory.path }).says(/serving/)
+      url = (await cluster.serve(LOOPBACK, CONFIG)).url
     })
 
-    after(async () => {
-      await directory?.remove()
-      await epmd?.stop()
-    })
+    after(() => cluster?.close())
 
     function inProject(variables: NodeJS.ProcessEnv = {}) {
       const { PATH } = environmentOf(otp)
-      return { cwd: project, env: { PATH, HOME: directory.path, ERL_EPMD_PORT: String(epmd.port), ...variables } }
+      return { cwd: project, env: { PATH, HOME: cluster.directory, ERL_EPMD_PORT: String(epmd.port), ...variables } }
     }
 
     function gleamRun(t: TestContext, variables: NodeJS.ProcessEnv = {}) {
@@ -135,7 +128,7 @@ for (const otp of releases) {
 
     it('joins another node with the token, as a child that its supervisor restarts', async (t) => {
       const flags = ['-pa', join(project, 'build/dev/erlang/rollcall/ebin')]
-      const other = await startErl({ name: 'other@127.0.0.1', cookie: COOKIE, epmdPort: epmd.port, otp, flags })
+      const other = await cluster.boot('other@127.0.0.1', { client: 'none', flags })
       t.after(() => other.kill())
       await startClient(other, `url => "${url}", token => "${TOKEN}", topology => web, register => true`)
 
@@ -153,7 +146,7 @@ for (const otp of releases) {
     })
 
     it('notifies its peers and deregisters on SIGTERM, although no application owns its supervisor', async (t) => {
-      const peer = await startErl({ name: 'peer@127.0.0.1', cookie: COOKIE, epmdPort: epmd.port, otp })
+      const peer = await cluster.boot('peer@127.0.0.1', { client: 'none' })
       t.after(() => peer.kill())
       const node = 'stopping@127.0.0.1'
       const app = gleamRun(t, { ROLLCALL_URL: url, ROLLCALL_TOKEN: TOKEN, ERL_FLAGS: flagsOf(node) })

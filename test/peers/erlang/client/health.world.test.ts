@@ -1,17 +1,15 @@
 // Real nodes with the Erlang client register at each host of the discovery function, whose health must name each fault.
 // The times are printed, and not asserted: docs/design/performance.md has them.
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { describe, it, type TestContext } from 'node:test'
-import { promisify } from 'node:util'
 import { VERSION } from '../../../../runtime/version.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
 import { itInFullRun } from '../../../support/suites.ts'
-import { soon, until } from '../../../support/until.ts'
+import { until } from '../../../support/until.ts'
 import { createTable, CREDENTIALS } from '../../aws/dynamodb-table.ts'
 import { missingLambda, startLambda } from '../../aws/lambda.ts'
 import { startMoto } from '../../aws/moto.ts'
@@ -32,14 +30,7 @@ function configOf(registry: object): { ROLLCALL_CONFIG: string } {
 
 /** Asks the function in the lab's network. */
 async function readInLab(lab: Lab) {
-  const [program, ...enter] = lab.host(7).enter
-  const { stdout } = await promisify(execFile)(program, [...enter, 'curl', '-sS', '--noproxy', '*', lab.url + HEALTH])
-  return JSON.parse(stdout)
-}
-
-async function stop(peer: Peer): Promise<void> {
-  peer.signal('SIGTERM')
-  await assert.rejects(soon(`${peer.node} to stop`, peer.evaluate('timer:sleep(infinity)')), /ended/)
+  return JSON.parse((await lab.get(HEALTH)).body)
 }
 
 /** The nodes' requests go to the instances in turn. Without any, the lab runs `rollcall serve`. */
@@ -76,12 +67,12 @@ async function runFaults(t: TestContext, instances: readonly LabOptions['fetch']
   const stranger = await join(5, 'another')
   await untilHealth('wrong cookie', /^degraded: app@10\.77\.0\.5 is out .*cookie_rejected/)
   assert.equal(await stranger.evaluate('nodes()'), '[]')
-  await stop(stranger)
+  await stranger.stop()
   const repaired = await join(5)
   await connected('wrong cookie repaired')
   assert.deepEqual(new Set((await readAll())[0].members.map(({ report }) => report.version)), new Set([VERSION]))
 
-  await stop(repaired)
+  await repaired.stop()
   // One direction is not enough: the node would dial its peers.
   const open = filterPackets(lab.host(5), `tcp dport ${PORT} drop; tcp sport ${PORT} drop`)
   peers.push(await join(5))
@@ -104,7 +95,7 @@ async function runFaults(t: TestContext, instances: readonly LabOptions['fetch']
   }
   async function deploy(): Promise<void> {
     for (const [index, peer] of peers.entries()) {
-      await stop(peer)
+      await peer.stop()
       peers[index] = await join(index + 1)
       await untilFullMesh(peers)
     }

@@ -3,12 +3,13 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { json } from 'node:stream/consumers'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { after, before, describe, it, type TestContext } from 'node:test'
+import { afterEach, beforeEach, describe, it, type TestContext } from 'node:test'
 import { startMember } from '../../../../beam/member.ts'
+import { COOKIE, createCluster, type TestCluster } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { serveLoopback } from '../../../support/loopback.ts'
-import { type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
-import { type CompiledClient, compile, compileClient, startClient } from './erlang-client.ts'
+import type { Peer } from '../erlang.ts'
+import { compile, startClient } from './erlang-client.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { soon, until } from '../../../support/until.ts'
 
@@ -26,25 +27,11 @@ for (const otp of releases) {
     skip: missingReleases([otp]),
     timeout: 600_000,
   }, () => {
-    let epmd: Epmd
-    let client: CompiledClient
-
-    before(async () => {
-      epmd = await startEpmd()
-      client = await compileClient(otp)
+    let cluster: TestCluster
+    beforeEach(async () => {
+      cluster = await createCluster({ otp })
     })
-
-    after(async () => {
-      await client?.remove()
-      await epmd?.stop()
-    })
-
-    async function start(t: TestContext, name: string, flags: readonly string[] = []): Promise<Peer> {
-      const all = [...client.flags, ...flags]
-      const peer = await startErl({ name, cookie: 'words', epmdPort: epmd.port, otp, flags: all })
-      t.after(() => peer.kill())
-      return peer
-    }
+    afterEach(() => cluster.close())
 
     /** A function that gives each node its orders, again and again. As those of earlier releases it knows no leave notices. */
     async function servePlans(t: TestContext) {
@@ -75,7 +62,7 @@ for (const otp of releases) {
 
     it('removes a node that has no client, and reports that as a success', async (t) => {
       const { plans, client: options } = await servePlans(t)
-      const [first, second, bare] = await Promise.all([start(t, FIRST), start(t, SECOND), start(t, THIRD)])
+      const [first, second, bare] = await Promise.all([cluster.boot(FIRST), cluster.boot(SECOND), cluster.boot(THIRD)])
       await first.evaluate(`[net_kernel:connect_node(Node) || Node <- ['${SECOND}', '${THIRD}']]`)
       await untilFullMesh([first, second, bare])
       const onEvent = 'fun([_, About, End], _, _) -> persistent_term:put(About, End); (_, _, _) -> ok end'
@@ -91,11 +78,12 @@ for (const otp of releases) {
     })
 
     it('has a JavaScript node as its peer at the start', async (t) => {
-      const member = await startMember({ name: SECOND, cookie: 'words', epmd: { port: epmd.port } })
+      const { port } = await cluster.epmd()
+      const member = await startMember({ name: SECOND, cookie: COOKIE, epmd: { port } })
       t.after(() => member.stop())
       const { plans, client: options } = await servePlans(t)
       plans.set(FIRST, `connect ${SECOND} new\n`)
-      const first = await start(t, FIRST)
+      const first = await cluster.boot(FIRST)
       await startClient(first, `${options}, join_timeout => 3600000`)
       assert.equal(await first.evaluate('nodes(hidden)'), `['${SECOND}']`)
       assert.equal(await statusOf(first, 'joined'), 'true')
@@ -115,11 +103,11 @@ for (const otp of releases) {
           register_node(_, _, _) -> {ok, 1}.
           listen_port_please(_, _) -> {ok, 0}.
           ${functions}`
-        await writeFile(join(client.directory, `${name}.erl`), source)
-        await compile(otp, client.directory, join(client.directory, `${name}.erl`))
+        await writeFile(join(cluster.directory, `${name}.erl`), source)
+        await compile(otp, cluster.directory, join(cluster.directory, `${name}.erl`))
         const { plans, client: options } = await servePlans(t)
         plans.set(FIRST, `connect ${SECOND} new\n`)
-        const first = await start(t, FIRST, ['-epmd_module', name])
+        const first = await cluster.boot(FIRST, { flags: ['-pa', cluster.directory, '-epmd_module', name] })
         await startClient(first, options)
         await until('the error', async () => (await statusOf(first, 'troubles')) !== '#{}')
         const message = new RegExp(`its port 1 is open.* that ${name} \\(-epmd_module\\) finds`)
@@ -129,7 +117,7 @@ for (const otp of releases) {
 
     it('does not dial a node that leaves, until it has started again or a source lists it again', async (t) => {
       const { plans, client: options, when } = await servePlans(t)
-      const [first, second] = await Promise.all([start(t, FIRST), start(t, SECOND)])
+      const [first, second] = await Promise.all([cluster.boot(FIRST), cluster.boot(SECOND)])
       for (const peer of [first, second]) await startClient(peer, options)
 
       const isRefused = ({ ended }: Asked) => ended.some(({ code }) => code === 'leaving')
@@ -147,7 +135,7 @@ for (const otp of releases) {
 
       await leaveFirst(second)
       await second.kill()
-      const again = await start(t, SECOND)
+      const again = await cluster.boot(SECOND)
       await startClient(again, options)
       await again.evaluate(`net_kernel:connect_node('${FIRST}')`)
       await when('no leave notice', FIRST, ({ farewells }) => !(SECOND in farewells))
@@ -161,9 +149,9 @@ for (const otp of releases) {
     it('ends its connections to hidden members when it leaves, and to no other hidden node', async (t) => {
       const { client: options } = await servePlans(t)
       const [first, member, shell] = await Promise.all([
-        start(t, FIRST),
-        start(t, SECOND, ['-hidden']),
-        start(t, THIRD, ['-hidden']),
+        cluster.boot(FIRST),
+        cluster.boot(SECOND, { flags: ['-hidden'] }),
+        cluster.boot(THIRD, { flags: ['-hidden'] }),
       ])
       await startClient(first, options)
       await shell.evaluate(`net_kernel:connect_node('${FIRST}')`)
@@ -179,7 +167,7 @@ for (const otp of releases) {
 
     it('waits for a new plan when a peer reconnects it, and leaves again only if that says so', async (t) => {
       const { plans, client: options, when } = await servePlans(t)
-      const [first, second] = await Promise.all([start(t, FIRST), start(t, SECOND)])
+      const [first, second] = await Promise.all([cluster.boot(FIRST), cluster.boot(SECOND)])
       for (const peer of [first, second]) await startClient(peer, options)
       plans.set(SECOND, 'leave\n')
       await until('the node to leave', async () => (await statusOf(second, 'left')) === 'true')

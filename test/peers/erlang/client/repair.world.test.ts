@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { describe, it } from 'node:test'
+import { COOKIE } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
@@ -8,7 +9,6 @@ import { missingPrograms } from '../../../support/programs.ts'
 import { startNamed } from '../../dns/named.ts'
 import type { Peer } from '../erlang.ts'
 import {
-  COOKIE,
   failedDials,
   filterPackets,
   labSuite,

@@ -4,14 +4,14 @@ import { describe, it, type TestContext } from 'node:test'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
 import { runCli } from '../../../support/cli-process.ts'
+import { openCluster } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { serveLoopback } from '../../../support/loopback.ts'
-import { defaultRelease } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { createMemoryLog } from '../../../support/scripted.ts'
 import { until } from '../../../support/until.ts'
-import { type Peer, startEpmd, startErl } from '../erlang.ts'
-import { clientFlags, PATIENT, statusOf, untilStatus } from './client-lab.ts'
+import type { Peer } from '../erlang.ts'
+import { PATIENT, statusOf, untilStatus } from './client-lab.ts'
 import { startClient } from './erlang-client.ts'
 
 const RECORD_NODEDOWNS = `on_event => fun
@@ -31,7 +31,7 @@ async function warningsOf(peer: Peer): Promise<string> {
 }
 
 /** Starts a function whose source lists these nodes. */
-async function openCluster(t: TestContext, listed: readonly string[], policy = {}) {
+async function openListing(t: TestContext, listed: readonly string[], policy = {}) {
   const source = { listed, status: 200 }
   const api = await serveLoopback(t, (_request, response) => {
     response.writeHead(source.status).end(JSON.stringify(source.listed.map((each) => ({ name: nameOf(each) }))))
@@ -40,15 +40,8 @@ async function openCluster(t: TestContext, listed: readonly string[], policy = {
   const config = parseConfig({ topologies: { web } }, { file: 'test', env: {} })
   const { url, close } = await serve({ config, log: createMemoryLog(), port: 0 })
   t.after(close)
-  const epmd = await startEpmd()
-  t.after(() => epmd.stop())
-
-  async function boot(basename: string, cookie = 'right'): Promise<Peer> {
-    const flags = await clientFlags(defaultRelease)
-    const peer = await startErl({ name: nameOf(basename), cookie, epmdPort: epmd.port, flags })
-    t.after(() => peer.kill())
-    return peer
-  }
+  const cluster = await openCluster(t)
+  const boot = (basename: string, cookie?: string) => cluster.boot(nameOf(basename), { cookie })
 
   async function start(basename: string, cookie?: string): Promise<Peer> {
     const peer = await boot(basename, cookie)
@@ -61,7 +54,7 @@ async function openCluster(t: TestContext, listed: readonly string[], policy = {
 
 describe('the reports of the client', { skip: missingPrograms('erl'), concurrency: 3, timeout: 600_000 }, () => {
   it('count the first node as joined while the others are stopped, but no nodes with a wrong cookie', async (t) => {
-    const { start } = await openCluster(t, ['a', 'b', 'c', 'd'])
+    const { start } = await openListing(t, ['a', 'b', 'c', 'd'])
     const first = await start('a')
     assert.deepEqual([await statusOf(first, 'joined'), await statusOf(first, 'formed')], ['true', 'false'])
     await start('b')
@@ -74,7 +67,7 @@ describe('the reports of the client', { skip: missingPrograms('erl'), concurrenc
   })
 
   it('count a node as joined once it has minPeers', async (t) => {
-    const { start } = await openCluster(t, ['a', 'b'], { minPeers: 1 })
+    const { start } = await openListing(t, ['a', 'b'], { minPeers: 1 })
     const first = await start('a')
     assert.equal(await statusOf(first, 'joined'), 'false')
     await start('b')
@@ -82,7 +75,7 @@ describe('the reports of the client', { skip: missingPrograms('erl'), concurrenc
   })
 
   it('warn of a crash but not of a shutdown, and miss neither node once it is delisted', async (t) => {
-    const { start, source } = await openCluster(t, ['a', 'b', 'c'])
+    const { start, source } = await openListing(t, ['a', 'b', 'c'])
     const [last, stopped, killed] = await Promise.all(source.listed.map((basename) => start(basename)))
     await untilFullMesh([last, stopped, killed])
     stopped.signal('SIGTERM')
@@ -101,7 +94,7 @@ describe('the reports of the client', { skip: missingPrograms('erl'), concurrenc
   })
 
   it("give the reason for each peer's disconnect, also in the function, and none for a shell", async (t) => {
-    const { url, boot, start } = await openCluster(t, ['a', 'b', 'c'])
+    const { url, boot, start } = await openListing(t, ['a', 'b', 'c'])
     const [last, stopped, shell] = await Promise.all([start('a'), start('b'), boot('shell')])
     await untilFullMesh([last, stopped])
     await until('the first report', async () => {
@@ -132,7 +125,7 @@ describe('the reports of the client', { skip: missingPrograms('erl'), concurrenc
   })
 
   it('name a failing source, and do not improve when the function is down', async (t) => {
-    const { start, source, stopFunction } = await openCluster(t, ['a', 'b'])
+    const { start, source, stopFunction } = await openListing(t, ['a', 'b'])
     const first = await start('a')
     await start('unlisted')
     source.status = 500

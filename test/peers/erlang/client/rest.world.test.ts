@@ -3,11 +3,12 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { buildApp } from '../../../../functions/api/app.ts'
 import { openMemoryStore } from '../../../../functions/stores/memory.ts'
+import { COOKIE } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { defaultRelease as otp } from '../../../support/otp.ts'
 import { complete, createMemoryLog, createScripted, topologiesOf } from '../../../support/scripted.ts'
 import { until } from '../../../support/until.ts'
-import { COOKIE, labSuite, logOf, openLab, PATIENT, statusOf, untilDialsFail, untilStatus } from './client-lab.ts'
+import { labSuite, logOf, openLab, PATIENT, statusOf, untilDialsFail, untilStatus } from './client-lab.ts'
 
 // Three renewals outlast the polling interval, at which a node that does not rest would plan.
 const TTL = '12s'

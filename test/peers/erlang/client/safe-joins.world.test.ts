@@ -1,11 +1,12 @@
 // The check before a join must keep out no node that joins safely without it.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { COOKIE } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
 import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
 import { until } from '../../../support/until.ts'
-import { COOKIE, filterPackets, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
+import { filterPackets, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
 import { HOLD_NEXT_DIAL, lossesOf } from './erlang-client.ts'
 
 const MIXES = [

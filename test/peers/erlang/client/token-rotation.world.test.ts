@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { createClient } from '../../../../clients/typescript/client.ts'
+import { openCluster } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
-import { defaultRelease } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { authFor, startServe } from '../../../support/serve-process.ts'
-import { COUNT_NODEDOWN, type Peer, startEpmd, startErl } from '../erlang.ts'
-import { clientFlags } from './client-lab.ts'
+import { COUNT_NODEDOWN, type Peer } from '../erlang.ts'
 import { lossesOf, startClient } from './erlang-client.ts'
 
 // No node renews during the test, so a lost lease would stay lost.
@@ -14,13 +13,10 @@ const topologies = { web: { sources: [{ registry: { store: 'memory', ttl: '1h' }
 
 it('nodes keep their leases and connections across a token rotation', { skip: missingPrograms('erl') }, async (t) => {
   const { url, reload, says } = await startServe(t, { topologies, auth: authFor('old') })
-  const epmd = await startEpmd()
-  t.after(() => epmd.stop())
+  const { boot } = await openCluster(t)
 
   async function start(basename: string, token: string): Promise<Peer> {
-    const flags = await clientFlags(defaultRelease)
-    const peer = await startErl({ name: `${basename}@127.0.0.1`, cookie: 'c', epmdPort: epmd.port, flags })
-    t.after(() => peer.kill())
+    const peer = await boot(`${basename}@127.0.0.1`)
     await peer.evaluate(`os:putenv("TOKEN", "${token}"), ${COUNT_NODEDOWN}`)
     await startClient(
       peer,

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { CLI, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
+import { COOKIE } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { releases } from '../../../support/otp.ts'
-import { COOKIE, type Lab, labSuite, openLab } from '../client/client-lab.ts'
+import { type Lab, labSuite, openLab } from '../client/client-lab.ts'
 import { lossesOf } from '../client/erlang-client.ts'
 import type { Peer } from '../erlang.ts'
 

@@ -2,10 +2,11 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { CLI, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
+import { COOKIE } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
-import { COOKIE, filterPackets, labSuite, openLab } from '../client/client-lab.ts'
+import { filterPackets, labSuite, openLab } from '../client/client-lab.ts'
 import { lossesOf } from '../client/erlang-client.ts'
 
 const otp = releases.at(-1)
