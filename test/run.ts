@@ -1,8 +1,8 @@
-// The runner behind `npm test` and its siblings: node test/run.ts STEP... [--full]
+// The runner behind `npm test` and its siblings: node test/run.ts STEP... [--full] [--part PART]
 // It runs the steps in order, and stops at the first that fails.
 import { spawnSync } from 'node:child_process'
 import { globSync } from 'node:fs'
-import { delimiter, dirname, join } from 'node:path'
+import { delimiter, dirname, join, matchesGlob } from 'node:path'
 import { parseArgs } from 'node:util'
 import { pack } from './package/installed.ts'
 import { runQueues } from './support/queues.ts'
@@ -12,6 +12,7 @@ import {
   FULL_ONLY,
   GUARANTEES,
   LAST_IN_FULL_RUN,
+  PARTS,
   START_FIRST,
   UNIT_TESTS,
 } from './support/suites.ts'
@@ -21,7 +22,10 @@ const WORLD_TESTS = 'test/**/*.world.test.ts'
 const QUICK_TIMEOUT_MS = 600_000
 const WORLD_TIMEOUT_MS = 3_600_000
 
-const { values, positionals } = parseArgs({ options: { full: { type: 'boolean' } }, allowPositionals: true })
+const { values, positionals } = parseArgs({
+  options: { full: { type: 'boolean' }, part: { type: 'string' } },
+  allowPositionals: true,
+})
 const isFull = values.full ?? process.env.FULL === '1'
 
 /** Each step returns whether it has passed. */
@@ -50,7 +54,11 @@ function testFiles(patterns: readonly string[], except: readonly string[] = []):
   const files = globSync(patterns, { exclude: ['**/node_modules'] }).toSorted()
   const excluded = new Set(globSync([...except, ...(isFull ? [] : FULL_ONLY)], { exclude: ['**/node_modules'] }))
   const first = START_FIRST.flatMap((pattern) => globSync(pattern).toSorted()).filter((file) => files.includes(file))
-  return [...new Set([...first, ...files])].filter((file) => !excluded.has(file))
+  return [...new Set([...first, ...files])].filter((file) => !excluded.has(file) && isInPart(file))
+}
+
+function isInPart(file: string): boolean {
+  return values.part === undefined || values.part === Object.keys(PARTS).find((part) => matchesGlob(file, PARTS[part]))
 }
 
 function runQuickTests(files: readonly string[], { concurrency }: { concurrency: number }): Promise<boolean> {
@@ -68,7 +76,7 @@ async function runWorldTests(): Promise<boolean> {
     // These wait for real programs most of the time, so two cores can run five.
     { files: testFiles([WORLD_TESTS], [...GUARANTEES, ...CPU_BOUND, ...BACKGROUND, ...last]), concurrency: 5 },
     { files: testFiles(GUARANTEES), concurrency: 1 },
-    { files: [...testFiles(CPU_BOUND), ...last], concurrency: 1 },
+    { files: [...testFiles(CPU_BOUND), ...testFiles(last)], concurrency: 1 },
     { files: testFiles(BACKGROUND), concurrency: 2, imports: ['low-priority.ts'] },
   ]
   return await runQueues(queues, WORLD_TIMEOUT_MS)
@@ -79,6 +87,11 @@ const tools = [dirname(process.execPath), join(ROOT, 'test/node_modules/.bin'), 
 process.env.PATH = [...tools, process.env.PATH].join(delimiter)
 process.env.FULL = isFull ? '1' : ''
 process.chdir(ROOT)
+
+if (values.part !== undefined && !Object.hasOwn(PARTS, values.part)) {
+  console.error(`Unknown part "${values.part}". The parts are: ${Object.keys(PARTS).join(', ')}`)
+  process.exit(2)
+}
 
 for (const name of positionals) {
   const step = STEPS[name]

@@ -10,29 +10,34 @@ on:
         description: Run .ci/run --full
         type: boolean
         default: false
+      seed:
+        description: Replaces the fixed seeds of the tests
+        type: string
 
 permissions:
   contents: read
 
+# A push cancels the outdated run. In a called workflow, github.workflow is the name of its caller.
+concurrency:
+  group: tests-${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
 jobs:
-  test:
-    runs-on: ubuntu-24.04
-    # Enough for the full run on two cores, including the installs. CONTRIBUTING.md has the times.
-    timeout-minutes: 180
-    # .ci/run installs its programs on Debian. Some tests create network namespaces, which needs --privileged.
-    container:
-      image: golang:1.26-bookworm
-      options: --privileged --sysctl net.ipv6.conf.all.disable_ipv6=0
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-          fetch-depth: 0 # some tests run a released commit
-      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
-        with:
-          node-version: 24
-      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
-        with:
-          init-shell: none
-      - run: git config --global --add safe.directory "$PWD" # the checkout belongs to a user outside the container
-      - run: .ci/run ${{ inputs.full && '--full' || '' }}
+  # It also fills the cache for the other parts.
+  quick:
+    uses: ./.github/workflows/lab.yml
+    with:
+      command: .ci/run ${{ inputs.full && '--full' || '' }} quick
+      seed: ${{ inputs.seed }}
+
+  world:
+    needs: quick
+    strategy:
+      # The other parts finish, so only the failed one must be rerun.
+      fail-fast: false
+      matrix:
+        part: [guarantees, nodes, package, machines, lab, services]
+    uses: ./.github/workflows/lab.yml
+    with:
+      command: .ci/run ${{ inputs.full && '--full' || '' }} ${{ matrix.part }}
+      seed: ${{ inputs.seed }}

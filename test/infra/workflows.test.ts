@@ -1,13 +1,17 @@
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { parse } from 'yaml'
 import manifest from '../../package.json' with { type: 'json' }
 import { missingPrograms } from '../support/programs.ts'
+import { PARTS } from '../support/suites.ts'
 
 const ROOT = new URL('../../', import.meta.url)
 const DIRECTORY = new URL('.github/workflows/', ROOT)
+
+const jobsOf = (file: string) => parse(readFileSync(new URL(file, DIRECTORY), 'utf8')).jobs
 
 test('the workflows and their shell commands are valid', {
   skip: missingPrograms('actionlint', 'shellcheck'),
@@ -28,4 +32,11 @@ test("the Erlang client has the package's version and licence, because one tag p
     assert.ok(read(file).includes(`"${manifest.version}"`), file)
   }
   assert.equal(read('LICENSE'), readFileSync(new URL('LICENSE', ROOT), 'utf8'))
+})
+
+test('CI runs every part of the tests, and .ci/run offers them all', () => {
+  const parts = Object.keys(PARTS)
+  assert.deepEqual(jobsOf('ci.yml').world.strategy.matrix.part, parts)
+  const { status, stderr } = spawnSync('bash', ['.ci/run', 'unknown'], { cwd: ROOT, encoding: 'utf8' })
+  assert.deepEqual([status, stderr.match(/\[quick\|(.*)\]/)[1].split('|')], [2, parts])
 })

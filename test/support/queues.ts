@@ -22,6 +22,7 @@ export async function runQueues(queues: readonly Queue[], timeoutMs: number): Pr
   let hasPassed = true
 
   async function runQueue({ files, concurrency, imports = [] }: Queue): Promise<void> {
+    if (files.length === 0) return
     const execArgv = [...COMMON_IMPORTS, ...imports].map((file) => `--import=${import.meta.resolve(`./${file}`)}`)
     const results: AsyncIterable<TestEvent> = run({ files, concurrency, execArgv, forceExit: true, timeout: timeoutMs })
     for await (const event of results) {

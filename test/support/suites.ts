@@ -17,6 +17,16 @@ function inFullRun(register: (...args: never[]) => unknown): (...args: unknown[]
   return (...args) => void (isFull && register(...(args as never[])))
 }
 
+/** The parts of the world tests, which CI runs side by side. A file belongs to the first that matches it. */
+export const PARTS: Readonly<Record<string, string>> = {
+  guarantees: 'test/guarantees/**',
+  nodes: 'test/{peers/erlang,peers/elixir,clients,verdicts}/**',
+  package: 'test/package/**',
+  machines: 'test/peers/{containers,kubernetes,systemd}/**',
+  lab: 'test/{lab,core}/**',
+  services: 'test/**',
+}
+
 /** The files that only the full run has. */
 export const FULL_ONLY: readonly string[] = [
   // The core's tests on every runtime. In the usual run, other tests start each of these runtimes.

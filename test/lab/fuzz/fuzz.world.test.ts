@@ -6,7 +6,7 @@ import { runTarget } from './run.ts'
 import { bytesOf } from './target.ts'
 import { targets } from './targets.ts'
 
-// A fixed seed without findings, so that the test always gives the same result. `.ci/run --full` sets a new one.
+// A fixed seed without findings, so that the test always gives the same result. The nightly run sets a new one.
 const SEED = Number(process.env.FUZZ_SEED ?? 20_261_121)
 
 describe('fuzzing', { concurrency: 2 }, () => {

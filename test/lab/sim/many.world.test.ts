@@ -9,7 +9,7 @@ import { runSeed } from './seed-run.ts'
 import { replayOf, sizeOf } from './size.ts'
 
 // A part of `npm run sim:many`, on one core. The seeds are fixed, so that a new finding does not fail the tests of an unrelated change.
-// `.ci/run --full` sets new seeds.
+// The nightly run sets new seeds.
 const SEEDS = isFull ? 40 : 2
 const FIRST_SEED = 20_261_217
 
