@@ -1,6 +1,6 @@
 # Publishes the npm package, the image and the executables of a version, each with signed provenance, and the Erlang
 # client. Starts when the tag of the version is pushed, for example v1.2.3. Every job can be rerun: it skips what is
-# already published. CONTRIBUTING.md says what to set up once.
+# already published. RELEASING.md says what to set up once.
 name: release
 on:
   push:
@@ -44,7 +44,6 @@ jobs:
           path: out/
           overwrite: true
       # Only this copy has the scope. A tarball installs under its own name, so the release's must remain rollcall.
-      # With the access and the dist-tag in the manifest, publishing the first version by hand needs no flags.
       - name: Pack a copy for the npm registry
         env:
           NPM_SCOPE: ${{ vars.NPM_SCOPE }}
@@ -91,9 +90,26 @@ jobs:
           path: out/
           overwrite: true
 
-  image:
-    needs: [test, package, executable]
+  # GitHub creates a missing environment without reviewers, and would then publish unasked.
+  reviewers:
     runs-on: ubuntu-24.04
+    permissions:
+      actions: read
+    steps:
+      - name: Check that a release needs an approval
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          if ! gh api "repos/$GITHUB_REPOSITORY/environments/release" --jq '.protection_rules[].type' | grep -x required_reviewers; then
+            echo 'Found no required reviewers for the release environment. Add them as in RELEASING.md, then rerun the job.' >&2
+            exit 1
+          fi
+
+  # This job, `publish` and `hex` wait side by side, so one approval covers all three.
+  image:
+    needs: [test, package, executable, reviewers]
+    runs-on: ubuntu-24.04
+    environment: release
     permissions:
       contents: read
       packages: write
@@ -130,9 +146,9 @@ jobs:
           push-to-registry: true
 
   publish:
-    needs: image
+    needs: [test, package, executable, reviewers]
     runs-on: ubuntu-24.04
-    # Needs manual approval, because an npm version cannot be replaced. No repository or dependency code runs here.
+    # No repository or dependency code runs here.
     environment: release
     permissions:
       contents: write
@@ -190,9 +206,9 @@ jobs:
           CHANGES: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.ref_name }}/CHANGELOG.md
 
   hex:
-    needs: image
+    needs: [test, package, executable, reviewers]
     runs-on: ubuntu-24.04
-    # It waits beside `publish`, so one approval covers both. It is a separate job because it runs mix.exs.
+    # It is a separate job because it runs mix.exs.
     environment: release
     permissions:
       contents: read

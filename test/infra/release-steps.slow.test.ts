@@ -19,13 +19,21 @@ async function callsOf(t: TestContext, step: string, { lookup, ...runner }: Stub
   const log = join(cwd, 'calls')
   const stub = `#!/bin/sh
 echo "$*" >>${log}
-case "$*" in 'release view '* | 'attestation verify '* | 'hex.info '*) ${lookup} ;; esac
+case "$*" in 'api '* | 'release view '* | 'attestation verify '* | 'hex.info '*) ${lookup} ;; esac
 `
   for (const program of ['gh', 'docker', 'mix']) await writeFile(join(cwd, program), stub, { mode: 0o755 })
   const env = { PATH: `${cwd}:${process.env.PATH}`, GITHUB_OUTPUT: log, IMAGE: 'image' }
   await runStep(step, { cwd, env, tag: 'v1.2.3', context: { 'secrets.HEX_API_KEY': 'key' }, ...runner })
   return await readFile(log, 'utf8')
 }
+
+it('a release stops if its environment is missing or has no reviewers', async (t) => {
+  const step = 'Check that a release needs an approval'
+  await callsOf(t, step, { lookup: 'echo wait_timer; echo required_reviewers' })
+  for (const lookup of ['exit 1', 'echo wait_timer']) {
+    await assert.rejects(callsOf(t, step, { lookup }), /failed: Found no required reviewers/)
+  }
+})
 
 describe('the GitHub release', () => {
   const step = 'Publish the GitHub release'

@@ -40,3 +40,15 @@ test('CI runs every part of the tests, and .ci/run offers them all', () => {
   const { status, stderr } = spawnSync('bash', ['.ci/run', 'unknown'], { cwd: ROOT, encoding: 'utf8' })
   assert.deepEqual([status, stderr.match(/\[quick\|(.*)\]/)[1].split('|')], [2, parts])
 })
+
+test('no job of a release can publish before the tests have passed and a reviewer has approved', () => {
+  const jobs = jobsOf('release.yml')
+  function isGated(name: string): boolean {
+    const needs = [jobs[name].needs ?? []].flat()
+    const waitsItself = jobs[name].environment === 'release' && needs.includes('test') && needs.includes('reviewers')
+    return waitsItself || needs.some(isGated)
+  }
+  const publishers = Object.keys(jobs).filter((name) => /"write"|secrets\./.test(JSON.stringify(jobs[name])))
+  assert.ok(publishers.includes('image'))
+  for (const name of publishers) assert.ok(isGated(name), name)
+})
