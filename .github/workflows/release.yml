@@ -220,6 +220,10 @@ jobs:
         with:
           otp-version: '28'
           elixir-version: '1.19'
+      - name: Add the README, with links that work on Hex
+        run: |
+          source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME
+          sed "s|](\.\./\.\./|]($source/|g" clients/erlang/README.md >clients/erlang/rollcall/README.md
       - name: Publish to Hex
         env:
           HEX_API_KEY: ${{ secrets.HEX_API_KEY }}
@@ -228,6 +232,7 @@ jobs:
           export ROLLCALL_SOURCE_URL=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/tree/$GITHUB_REF_NAME/clients/erlang
           cd clients/erlang/rollcall
           mix hex.info rollcall "${GITHUB_REF_NAME#v}" || mix hex.publish package --yes
+          mix hex.publish docs --yes
 
   tag:
     needs: publish

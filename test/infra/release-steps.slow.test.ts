@@ -66,9 +66,9 @@ it('the image is pushed unless this commit has a signed one', { skip: missingPro
 describe('the Erlang client', () => {
   const step = 'Publish to Hex'
 
-  it('is published unless Hex has the version', async (t) => {
-    assert.match(await callsOf(t, step, { lookup: 'exit 1' }), /^hex.publish package --yes$/m)
-    assert.equal(await callsOf(t, step, { lookup: 'exit 0' }), 'hex.info rollcall 1.2.3\n')
+  it('is published unless Hex has the version, and a rerun still publishes its docs', async (t) => {
+    assert.match(await callsOf(t, step, { lookup: 'exit 1' }), /^hex.publish package --yes\nhex.publish docs/m)
+    assert.equal(await callsOf(t, step, { lookup: 'exit 0' }), 'hex.info rollcall 1.2.3\nhex.publish docs --yes\n')
   })
 
   it('is not published without a key, and the error names the secret', async (t) => {

@@ -1,13 +1,15 @@
 // Runs the npm steps of the release workflow against a real registry, and installs what they have published.
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
-import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { cp, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import manifest from '../../package.json' with { type: 'json' }
 import { type Runner, runJob, runStep } from '../infra/release-steps.ts'
 import { type Registry, startVerdaccio } from '../peers/npm/verdaccio.ts'
 import { temporaryDirectory } from '../support/cli-process.ts'
+import { createDirectory } from '../support/directory.ts'
+import { environmentOf, missingReleases } from '../support/otp.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { describeInFullRun, isFull, itInFullRun } from '../support/suites.ts'
 import { copyClone } from './clone.ts'
@@ -24,6 +26,8 @@ import {
 } from './package-managers.ts'
 
 const PUBLISH = 'Publish to npm'
+// As in the workflow.
+const HEX_OTP = '28'
 const ALIAS = `rollcall@npm:@acme/rollcall@${manifest.version}`
 
 const top = await temporaryDirectory()
@@ -141,4 +145,21 @@ describe('the release workflow', { skip: missingManagers() || missingPrograms('g
       assert.equal(JSON.parse(tagged).name, 'rollcall')
     })
   })
+})
+
+it('the Hex package has a README whose links work there, and API docs', {
+  skip: missingReleases([HEX_OTP]),
+}, async (t) => {
+  const cwd = await createDirectory(t)
+  await cp(join(import.meta.dirname, '../../clients/erlang'), join(cwd, 'clients/erlang'), { recursive: true })
+  await runStep('Add the README', { cwd, tag: 'v1.2.3' })
+  const client = { cwd: join(cwd, 'clients/erlang/rollcall'), bin: environmentOf(HEX_OTP).PATH }
+  const readme = await readFile(join(client.cwd, 'README.md'), 'utf8')
+  assert.ok(readme.includes('](https://github.example/acme/rollcall/blob/v1.2.3/docs/'))
+  assert.doesNotMatch(readme, /\]\((?!#|https:)/)
+
+  await run(['mix', 'docs'], client)
+  const page = await readFile(join(client.cwd, 'doc/index.html'), 'utf8')
+  for (const name of ['child_spec/1', 'start_link/1', 'status/0', 'leave/0', 'cacertfile'])
+    assert.ok(page.includes(name), name)
 })

@@ -10,6 +10,7 @@ defmodule Rollcall.MixProject do
       language: :erlang,
       erlc_options: [:debug_info],
       deps: [],
+      aliases: [docs: &docs/1],
       package: package()
     ]
   end
@@ -23,8 +24,17 @@ defmodule Rollcall.MixProject do
   end
 
   # Hex derives the build tools from these files. Gleam uses one of those tools, so it needs no gleam.toml.
+  # The release workflow adds the README.
   defp package do
-    [files: ["src", "mix.exs", "rebar.config", "LICENSE"], licenses: ["MIT"], links: links()]
+    [files: ["src", "mix.exs", "rebar.config", "README.md", "LICENSE"], licenses: ["MIT"], links: links()]
+  end
+
+  # Hex publishes what `mix docs` writes. EDoc comes with OTP, so the client needs no dependency for that.
+  defp docs(_arguments) do
+    edoc = ~S|edoc:files(["src/rollcall.erl"], [{dir, "doc"}, {preprocess, true}]), halt().|
+    {_, 0} = System.cmd("erl", ["-noshell", "-eval", edoc], into: IO.stream(:stdio, :line))
+    # There is only one public module, so its page replaces EDoc's frames.
+    File.cp!("doc/rollcall.html", "doc/index.html")
   end
 
   # Only the release workflow knows the repository's URL.
