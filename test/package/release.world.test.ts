@@ -9,6 +9,7 @@ import { type Runner, runJob, runStep } from '../infra/release-steps.ts'
 import { type Registry, startVerdaccio } from '../peers/npm/verdaccio.ts'
 import { temporaryDirectory } from '../support/cli-process.ts'
 import { createDirectory } from '../support/directory.ts'
+import { blocks, readDocument } from '../support/documents.ts'
 import { environmentOf, missingReleases } from '../support/otp.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { describeInFullRun, isFull, itInFullRun } from '../support/suites.ts'
@@ -70,6 +71,19 @@ describe('the release workflow', { skip: missingManagers() || missingPrograms('g
       await assert.rejects(runStep(PUBLISH, moved), /cannot publish over/)
     })
   }
+
+  itInFullRun('publishes the first version itself, after the placeholder of RELEASING.md', async (t) => {
+    const commands = blocks(await readDocument('RELEASING.md'), 'sh').find((block) => block.includes('0.0.0'))
+    const variables = Object.entries({ ...registry.env, TMPDIR: top.path, HOME: top.path, PATH: process.env.PATH })
+    const script = ['sh', '-ec', commands.replace('SCOPE', 'first')]
+    await run(['env', '-i', ...variables.map((pair) => pair.join('=')), ...script], {
+      cwd: top.path,
+      bin: dirname(process.execPath),
+    })
+    await publishEmpty(t, '1.0.0', 'first')
+    const { versions, 'dist-tags': tags } = await readPackage('@first/rollcall')
+    assert.deepEqual([Object.keys(versions), tags.latest], [['0.0.0', '1.0.0'], '1.0.0'])
+  })
 
   itInFullRun('publishes without a scope if none is set, and a prerelease does not become the latest', async (t) => {
     await publishEmpty(t, '1.0.0', '')

@@ -5,7 +5,15 @@ import { parseYaml } from '../../agent/config/yaml.ts'
 import { SOURCES } from '../../cli/config/sources.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const PATTERNS = ['*.md', 'docs/**/*.md', 'infra/*.md', 'infra/monitoring/*.md', 'clients/*/*.md', 'examples/*.md']
+const PATTERNS = [
+  '*.md',
+  'docs/**/*.md',
+  'infra/*.md',
+  'infra/monitoring/*.md',
+  'clients/*/*.md',
+  'examples/*.md',
+  'test/*.md',
+]
 
 /** The text that the documents contain in place of a hash. */
 export const PLACEHOLDER = '<printed by rollcall token>'

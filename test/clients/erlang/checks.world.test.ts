@@ -62,7 +62,7 @@ for (const otp of releases) {
 }
 
 // Neither Debian nor conda-forge has erlfmt, so .ci/run cannot install it, and PEERS=required does not demand it.
-const missingErlfmt = spawnSync('erlfmt', ['--help']).error !== undefined && 'needs erlfmt: see CONTRIBUTING.md'
+const missingErlfmt = spawnSync('erlfmt', ['--help']).error !== undefined && 'needs erlfmt: see test/README.md'
 
 it('the Erlang client is formatted with erlfmt', { skip: missingErlfmt }, () => {
   const args = ['--check', '--print-width', '120', ...CHECKED, ...TESTS]
