@@ -17,7 +17,7 @@ import { isFull, itInFullRun } from '../support/suites.ts'
 import { serveAws } from '../support/aws-server.ts'
 import { hosts } from '../lab/runtimes/hosts.ts'
 import { synth } from './function-hosts.ts'
-import { installPackage, run } from './installed.ts'
+import { installPackage, installProject, run } from './installed.ts'
 import { oldestNode, promisedNodes } from './nodes.ts'
 
 // wrangler reads these variables when it is loaded. They keep the tests off the network.
@@ -126,7 +126,7 @@ for (const node of users)
       await writeFile(join(cwd, 'rollcall.yaml'), config)
       await run([join(directory, 'node_modules/.bin/rollcall'), 'init', host], { cwd, bin })
       const made = join(cwd, `rollcall-${host}`)
-      await run(['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund'], { cwd: made, bin })
+      await installProject({ cwd: made, bin })
       return made
     }
 

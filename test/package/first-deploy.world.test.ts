@@ -22,7 +22,7 @@ import { missingPrograms } from '../support/programs.ts'
 import { itInFullRun } from '../support/suites.ts'
 import { HANG_MS, until } from '../support/until.ts'
 import { startFunctionUrl, startWorker, synth } from './function-hosts.ts'
-import { installPackage, run } from './installed.ts'
+import { installPackage, installProject, run } from './installed.ts'
 
 Object.assign(process.env, CREDENTIALS, { AWS_EC2_METADATA_DISABLED: 'true', AWS_ENDPOINT_URL: 'http://127.0.0.1:1' })
 Object.assign(process.env, { npm_config_prefer_offline: 'true', npm_config_audit: 'false' })
@@ -47,8 +47,11 @@ async function init(host, { source, config }) {
   const commands = linesBelow(printed, 'Deploy the function')
   const [check] = linesBelow(printed, 'Check the cluster')
   assert.ok(2 + commands.length <= 6, printed)
+  const directory = join(cwd, `rollcall-${host}`)
+  // This leaves little to do for the printed `npm install`. project-story.world.test.ts runs it from nothing.
+  await installProject({ cwd: directory, bin })
   await run(['sh', '-ec', commands.filter((line) => !NEEDS_ACCOUNT.test(line)).join('\n')], { cwd, bin })
-  return { cwd, directory: join(cwd, `rollcall-${host}`), printed, check }
+  return { cwd, directory, printed, check }
 }
 
 /** Makes a new Mix project with the printed lines, and builds its release. */

@@ -10,7 +10,7 @@ import { type LambdaHost, startHandler } from '../peers/aws/lambda.ts'
 import { startMoto } from '../peers/aws/moto.ts'
 import { serveLoopback } from '../support/loopback.ts'
 import { startServe } from '../support/serve-process.ts'
-import { type Installed, run, type RunOptions } from './installed.ts'
+import { type Installed, installProject, run, type RunOptions } from './installed.ts'
 
 // wrangler reads these variables when it is loaded. They keep the tests off the network.
 Object.assign(process.env, { CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND_METRICS: 'false' })
@@ -106,7 +106,7 @@ async function init({ directory }: Installed, host: string): Promise<{ cwd: stri
   const output = await run([join(directory, COMMAND), 'init', host], { cwd: project, bin })
   const [, token] = /ROLLCALL_TOKEN=(\S+)/.exec(output) ?? assert.fail(output)
   const cwd = join(project, `rollcall-${host}`)
-  await run(['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund'], { cwd, bin })
+  await installProject({ cwd, bin })
   return { cwd, token }
 }
 

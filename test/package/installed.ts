@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
 import { hash } from 'node:crypto'
-import { cp, mkdir, mkdtemp, rm, stat, symlink, writeFile } from 'node:fs/promises'
+import { cp, mkdir, mkdtemp, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -125,6 +125,18 @@ async function install(tarball: string, options: RunOptions) {
   const types = `@types/node@${manifest.devDependencies['@types/node']}`
   const installing = run(['npm', 'install', '--engine-strict', ...QUICK, tarball, types], options)
   return { consumer: options.cwd, missing: await installing.then(() => false as const, unreachable) }
+}
+
+/** Gives a project from `init` its packages. Projects with the same dependencies share one `npm install`. */
+export async function installProject({ cwd, bin }: RunOptions): Promise<void> {
+  // The name of rollcall's tarball has the hash of its contents.
+  const { name: _, ...wanted } = JSON.parse(await readFile(join(cwd, 'package.json'), 'utf8'))
+  const shared = await buildOnce(`project-${hash('sha1', JSON.stringify([bin, wanted]))}`, async (directory) => {
+    await cp(cwd, directory, { recursive: true })
+    await run(['npm', 'install', ...QUICK], { cwd: directory, bin })
+    return directory
+  })
+  await execute('cp', ['-a', join(shared, 'node_modules'), join(shared, 'package-lock.json'), cwd])
 }
 
 /** The command of the package, run by a given Node, as npm links it. */

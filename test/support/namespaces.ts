@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { missingPrograms } from './programs.ts'
 
 /** A host with its own network: a network namespace. */
@@ -68,6 +69,10 @@ export function createNetwork(count: number, family: 4 | 6 = 4): Network {
   const { name, remove } = claim(count)
   try {
     createBridge(name)
+    batch(
+      undefined,
+      hostNamespaces(name, count).map((each) => `netns add ${each}`),
+    )
     const hosts = Array.from({ length: count }, (_, index) => createHost(name, index + 1, family))
     const { lose, split } = createLosses(name, hosts)
     return { hosts, lose, split, enterBridge: ['ip', 'netns', 'exec', name], remove }
@@ -83,8 +88,7 @@ export function createNetwork(count: number, family: 4 | 6 = 4): Network {
  */
 function createBridge(name: string): void {
   ip('netns', 'add', name)
-  ip('-n', name, 'link', 'add', 'br0', 'type', 'bridge')
-  ip('-n', name, 'link', 'set', 'br0', 'up')
+  batch(name, ['link add br0 type bridge', 'link set br0 up'])
 }
 
 function macOf(number: number): string {
@@ -95,15 +99,15 @@ function createHost(name: string, number: number, family: 4 | 6): Host {
   const [namespace, cable] = [`${name}n${number}`, `veth${number}`]
   const address = family === 4 ? `10.77.0.${number}` : `fd00:77::${number}`
   // Without nodad, an IPv6 address cannot be used in its first second.
-  const bound = family === 4 ? [`${address}/24`] : [`${address}/64`, 'nodad']
+  const bound = family === 4 ? `${address}/24` : `${address}/64 nodad`
   const mac = macOf(number)
 
   function boot(): void {
-    ip('netns', 'add', namespace)
-    ip('-n', name, 'link', 'add', cable, 'type', 'veth', 'peer', 'name', 'eth0', 'address', mac, 'netns', namespace)
-    ip('-n', name, 'link', 'set', cable, 'master', 'br0', 'up')
-    ip('-n', namespace, 'addr', 'add', ...bound, 'dev', 'eth0')
-    for (const device of ['lo', 'eth0']) ip('-n', namespace, 'link', 'set', device, 'up')
+    batch(name, [
+      `link add ${cable} type veth peer name eth0 address ${mac} netns ${namespace}`,
+      `link set ${cable} master br0 up`,
+    ])
+    batch(namespace, [`addr add ${bound} dev eth0`, 'link set lo up', 'link set eth0 up'])
   }
 
   boot()
@@ -113,7 +117,7 @@ function createHost(name: string, number: number, family: 4 | 6): Host {
     plug: (isIn) => ip('-n', name, 'link', 'set', cable, isIn ? 'up' : 'down'),
     reboot() {
       ip('-n', name, 'link', 'del', cable)
-      ip('netns', 'del', namespace)
+      batch(undefined, [`netns del ${namespace}`, `netns add ${namespace}`])
       boot()
     },
   }
@@ -147,10 +151,9 @@ function createLosses(name: string, hosts: readonly Host[]): Pick<Network, 'lose
   /** An ARP lookup whose last request was dropped would fail new connections for up to a second after a repair. */
   function resolveNeighbours(host: Host, neighbours: readonly Host[]): void {
     const commands = neighbours.map(
-      (other) => `neigh replace ${other.address} lladdr ${macOf(numberOf(other))} dev eth0 nud reachable\n`,
+      (other) => `neigh replace ${other.address} lladdr ${macOf(numberOf(other))} dev eth0 nud reachable`,
     )
-    const options = { input: commands.join(''), env: { ...process.env, PATH } }
-    execFileSync('ip', ['-n', `${name}n${numberOf(host)}`, '-batch', '-'], options)
+    batch(`${name}n${numberOf(host)}`, commands)
   }
 
   return {
@@ -178,8 +181,11 @@ function claim(count = 0): { name: string; remove: () => void } {
   const name = `rollcall-${process.pid}-${made++}`
   function remove(): void {
     process.off('exit', remove)
-    for (let number = 1; number <= count; number++) drop('netns', 'del', `${name}n${number}`)
-    drop('netns', 'del', name)
+    const created = [...hostNamespaces(name, count), name].filter((each) => existsSync(`/run/netns/${each}`))
+    batch(
+      undefined,
+      created.map((each) => `netns del ${each}`),
+    )
   }
   process.on('exit', remove)
   // A signal must also end the process with `exit`, unless another handler does that.
@@ -191,12 +197,14 @@ function claim(count = 0): { name: string; remove: () => void } {
   return { name, remove }
 }
 
-function drop(...args: string[]): void {
-  try {
-    ip(...args)
-  } catch {
-    // It was never created.
-  }
+function hostNamespaces(name: string, count: number): string[] {
+  return Array.from({ length: count }, (_, index) => `${name}n${index + 1}`)
+}
+
+/** Runs commands of `ip` in one process, because its start costs more than they do. */
+function batch(namespace: string | undefined, commands: readonly string[]): void {
+  const options = { input: commands.join('\n'), stdio: 'pipe', env: { ...process.env, PATH } } as const
+  execFileSync('ip', [...(namespace ? ['-n', namespace] : []), '-batch', '-'], options)
 }
 
 function ip(...args: string[]): string {

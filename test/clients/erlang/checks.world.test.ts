@@ -52,12 +52,10 @@ for (const otp of releases) {
       })
     }
 
-    for (const file of TESTS) {
-      it(`passes ${basename(file)}`, async () => {
-        await compile(otp, client.directory, file)
-        assertPasses(otp, client, `eunit:test(${basename(file, '.erl')})`)
-      })
-    }
+    it('passes its EUnit tests', async () => {
+      await compile(otp, client.directory, ...TESTS)
+      assertPasses(otp, client, `eunit:test([${TESTS.map((file) => basename(file, '.erl')).join()}])`)
+    })
   })
 }
 

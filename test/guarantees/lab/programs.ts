@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { pack } from '../../package/installed.ts'
 import { missingLambda, missingStack } from '../../peers/aws/lambda.ts'
-import { compile, sharedClient } from '../../peers/erlang/client/erlang-client.ts'
+import { sharedClient, sharedModule } from '../../peers/erlang/client/erlang-client.ts'
 import { missingNamespaces } from '../../support/namespaces.ts'
 import { defaultRelease } from '../../support/otp.ts'
 import { missingPrograms } from '../../support/programs.ts'
@@ -34,10 +34,7 @@ export function missingForLambda(): string | false {
 
 export async function buildPrograms(): Promise<Programs> {
   const { cli } = await pack()
-  const flags = await buildOnce('recorder', async (directory) => {
-    await compile(defaultRelease, directory, join(import.meta.dirname, 'recorder.erl'))
-    return ['-pa', directory]
-  })
+  const flags = ['-pa', await sharedModule(defaultRelease, join(import.meta.dirname, 'recorder.erl'))]
   // Otherwise a benchmark would time the compiler with the first node.
   await sharedClient(defaultRelease)
   return {

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { globSync } from 'node:fs'
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { buildOnce } from '../../../support/shared-build.ts'
@@ -37,6 +37,14 @@ export interface CompiledClient {
 export function sharedClient(otp: string, version: ClientVersion = 'current'): Promise<string> {
   return buildOnce(`client-${version}-otp-${otp}`, async (directory) => {
     await compile(otp, directory, ...globSync(join(SOURCES[version], '*.erl')))
+    return directory
+  })
+}
+
+/** The directory of a test's own module, which is compiled once in a run. */
+export function sharedModule(otp: string, file: string): Promise<string> {
+  return buildOnce(`${basename(file)}-otp-${otp}`, async (directory) => {
+    await compile(otp, directory, file)
     return directory
   })
 }

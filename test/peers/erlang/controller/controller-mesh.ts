@@ -1,9 +1,9 @@
-import { rename, writeFile } from 'node:fs/promises'
+import { cp, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { CLI, type Ended, type Running, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { type Epmd, freeze, type Peer, type PeerOptions, startEpmd, startErl } from '../erlang.ts'
-import { compile } from '../client/erlang-client.ts'
+import { sharedModule } from '../client/erlang-client.ts'
 import { soon, until } from '../../../support/until.ts'
 
 const APP = fileURLToPath(new URL('controller_app.erl', import.meta.url))
@@ -87,7 +87,7 @@ export function seen(peers: readonly Peer[]): Promise<string[]> {
 /** Sets up an epmd, a directory and the compiled application. Without `epmd`, the nodes need one of their own. `otp` is the oldest release of the nodes. */
 export async function openControlledMesh({ otp, epmd: given }: { otp: string; epmd?: Epmd }): Promise<ControlledMesh> {
   const directory = await temporaryDirectory({ nodes: '[]' })
-  await compile(otp, directory.path, APP)
+  await cp(await sharedModule(otp, APP), directory.path, { recursive: true })
   const epmd = given ?? (await startEpmd())
   const peers: Peer[] = []
   const controllers: Controller[] = []
