@@ -18,6 +18,7 @@ import {
 } from './support/suites.ts'
 
 const ROOT = join(import.meta.dirname, '..')
+const UNIT_GROUPS = 'test/units/*.test.ts'
 const WORLD_TESTS = 'test/**/*.world.test.ts'
 const QUICK_TIMEOUT_MS = 600_000
 const WORLD_TIMEOUT_MS = 3_600_000
@@ -37,8 +38,9 @@ const STEPS: Readonly<Record<string, () => boolean | Promise<boolean>>> = {
     runTool('Linting infra', 'oxlint', '--type-aware', 'infra') &&
     runTool('Checking the format', 'biome', 'format', '.'),
   format: () => runTool('Formatting', 'biome', 'format', '--write', '.'),
-  units: () => runQuickTests(testFiles(['test/units/*.test.ts']), { concurrency: 4 }),
-  quick: () => runQuickTests(testFiles(['test/**/*.test.ts'], [WORLD_TESTS, UNIT_TESTS]), { concurrency: 3 }),
+  units: () => runQuickTests('the unit tests', testFiles([UNIT_GROUPS])),
+  slow: () =>
+    runQuickTests('the slower tests', testFiles(['test/**/*.test.ts'], [WORLD_TESTS, UNIT_TESTS, UNIT_GROUPS])),
   world: runWorldTests,
 }
 
@@ -61,9 +63,9 @@ function isInPart(file: string): boolean {
   return values.part === undefined || values.part === Object.keys(PARTS).find((part) => matchesGlob(file, PARTS[part]))
 }
 
-function runQuickTests(files: readonly string[], { concurrency }: { concurrency: number }): Promise<boolean> {
-  console.log('Running the tests...')
-  return runQueues([{ files, concurrency, imports: ['dead-end.ts'] }], QUICK_TIMEOUT_MS)
+function runQuickTests(title: string, files: readonly string[]): Promise<boolean> {
+  console.log(`Running ${title}...`)
+  return runQueues([{ files, concurrency: 4, imports: ['dead-end.ts'] }], QUICK_TIMEOUT_MS)
 }
 
 async function runWorldTests(): Promise<boolean> {

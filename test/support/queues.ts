@@ -22,13 +22,21 @@ export async function runQueues(queues: readonly Queue[], timeoutMs: number): Pr
   let hasPassed = true
 
   async function runQueue({ files, concurrency, imports = [] }: Queue): Promise<void> {
-    if (files.length === 0) return
     const execArgv = [...COMMON_IMPORTS, ...imports].map((file) => `--import=${import.meta.resolve(`./${file}`)}`)
-    const results: AsyncIterable<TestEvent> = run({ files, concurrency, execArgv, forceExit: true, timeout: timeoutMs })
-    for await (const event of results) {
-      if (event.type === 'test:fail') hasPassed = false
-      events.write(event)
+    const waiting = files.values()
+
+    // Each file has its own `run`: with several, Node.js holds back a file's results until all earlier ones have ended.
+    async function work(): Promise<void> {
+      for (const file of waiting) {
+        const results: AsyncIterable<TestEvent> = run({ files: [file], execArgv, forceExit: true, timeout: timeoutMs })
+        for await (const event of results) {
+          if (event.type === 'test:fail') hasPassed = false
+          events.write(event)
+        }
+      }
     }
+
+    await Promise.all(Array.from({ length: concurrency }, work))
   }
 
   const running = Promise.all(queues.map(runQueue)).finally(() => events.end())

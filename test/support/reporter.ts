@@ -9,8 +9,10 @@ const CLEAR_LINE = process.stdout.isTTY ? '\r\x1b[K' : ''
 // Of a file with a failure.
 const MAX_OUTPUT = 4_000
 
+// Each step of a run continues these counts, so the last line has the totals of all.
+const counts = { passed: 0, failed: 0, skipped: 0 }
+
 export default async function* report(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
-  const counts = { passed: 0, failed: 0, skipped: 0 }
   const failures: string[] = []
   const skipReasons = new Set<string>()
   const outputs = new Map<string, string>()
@@ -36,7 +38,8 @@ export default async function* report(events: AsyncIterable<TestEvent>): AsyncGe
       counts.failed++
       failedFiles.add(file)
       failures.push(`${title}\n${inspect(data.details.error.cause ?? data.details.error)}\n`)
-      yield `${CLEAR_LINE}${title}\n`
+      // A run that is cancelled never prints its summary, so a log gets the cause at once.
+      yield `${CLEAR_LINE}${process.stdout.isTTY ? title : failures.at(-1)}\n`
     }
     if (Date.now() - shownAt < PROGRESS_MS) continue
     shownAt = Date.now()

@@ -72,7 +72,6 @@ export const BACKGROUND: readonly string[] = [
 /** Long files start first in their queue, so that a run does not end with one of them alone. */
 export const START_FIRST: readonly string[] = [
   'test/released/released.test.ts',
-  'test/units/*.test.ts',
   'test/lab/sim/{failures,many}.world.test.ts',
   'test/package/{client-deploy,guides}.world.test.ts',
   'test/peers/erlang/cli/{cron,verdicts}.world.test.ts',
