@@ -10,7 +10,7 @@ import { blocks, PLACEHOLDER } from '../support/documents.ts'
 import { untilFullMesh } from '../support/full-mesh.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { until } from '../support/until.ts'
-import { type Installed, run } from './installed.ts'
+import { type Installed, installProject, run } from './installed.ts'
 
 // wrangler reads these variables when it is loaded. They keep the tests off the network.
 Object.assign(process.env, { CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND_METRICS: 'false' })
@@ -59,8 +59,10 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     const [check] = /^npx rollcall status .*/m.exec(commands)
     const local = commands
       .replace(/^npx (wrangler|rollcall status) .*/gm, '')
+      .replace('npm install', 'true')
       .replace(/^npx --yes --package \S+ rollcall/m, rollcall)
-    await run(['env', 'npm_config_prefer_offline=true', 'sh', '-ec', local], { cwd, bin })
+    await run(['sh', '-ec', local], { cwd, bin })
+    await installProject({ cwd: join(cwd, 'rollcall-worker'), bin })
     // wrangler runs the check in the current directory.
     const before = process.cwd()
     process.chdir(join(cwd, 'rollcall-worker'))

@@ -5,6 +5,8 @@ export const HANG_MS = 180_000
 
 // A condition that starts a process, or asks many nodes, would otherwise keep a core busy.
 const PAUSE = { factor: 8, maxMs: 400 }
+// One that takes longer than that pause gets its own duration, up to this.
+const MAX_SLOW_PAUSE_MS = 3_000
 
 interface UntilOptions {
   timeoutMs?: number
@@ -32,7 +34,8 @@ export async function until(
       last = error
     }
     const tookMs = performance.now() - startedAt
-    await setTimeout(Math.max(intervalMs, Math.min(PAUSE.factor * tookMs, PAUSE.maxMs)))
+    const pauses = [intervalMs, Math.min(PAUSE.factor * tookMs, PAUSE.maxMs), Math.min(tookMs, MAX_SLOW_PAUSE_MS)]
+    await setTimeout(Math.max(...pauses))
   }
   throw new Error(`waited ${timeoutMs} ms in vain for: ${what}\n${hint()}`, { cause: last })
 }

@@ -200,7 +200,7 @@ async function setUp(t: TestContext, opens: Opens) {
   const clock = createManualClock({ random: () => 0.5 })
   const log = createFakeLog()
   const mesh = createFakeMesh(self)
-  const underWay = new Set<symbol>()
+  const underWay = new Set<Promise<unknown>>()
 
   /** Polls the real source. The clock does not move during a request, because the network is not on this clock. */
   async function loadSource(config: SourceConfig): Promise<Source<unknown>> {
@@ -209,10 +209,10 @@ async function setUp(t: TestContext, opens: Opens) {
     return {
       options: source.options,
       async look(given, context) {
-        const one = Symbol('look')
+        const one = observe(source, given, context)
         underWay.add(one)
         try {
-          return await observe(source, given, context)
+          return await one
         } finally {
           underWay.delete(one)
         }
@@ -230,16 +230,23 @@ async function setUp(t: TestContext, opens: Opens) {
   const events: string[] = []
   agent.on('*', ({ type }) => void events.push(type))
 
+  async function untilLookupsEnd(): Promise<void> {
+    while (underWay.size > 0) {
+      await Promise.allSettled(underWay)
+      await turn()
+    }
+  }
+
   async function pass(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += STEP_MS) {
       await clock.advance(STEP_MS)
-      while (underWay.size > 0) await turn()
+      await untilLookupsEnd()
     }
     await clock.advance(0)
   }
 
   await agent.start()
-  while (underWay.size > 0) await turn()
+  await untilLookupsEnd()
   await pass(STEP_MS)
   assert.deepEqual([...mesh.links].sort(), others)
 

@@ -64,7 +64,8 @@ export async function fuzz(target: Target, { seed, goesOn, onInput }: LoopOption
     const batch = Array.from({ length: BATCH }, () => mutate(pick(), pick()))
     await feed(batch)
     if (!coverage.isNew()) continue
-    await keepNew(batch)
+    // The search feeds a batch up to seven more times, which only later batches gain from.
+    if (goesOn(inputs)) await keepNew(batch)
     blocks = coverage.keep()
   }
   coverage.close()
