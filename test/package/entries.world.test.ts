@@ -111,8 +111,8 @@ describe('the programs of the guides, beside the installed package', { skip: mis
   })
 })
 
-// On the oldest Node, the directories bring a newer one for their tools.
-const users = [oldestNode(), ...(isFull ? [current] : [])]
+// On the oldest Node, the directories bring a newer one for their tools, so they share no install.
+const users = [...(isFull ? [oldestNode()] : []), current]
 
 for (const node of users)
   describe(`the directories that rollcall init writes, on Node ${node.version}`, {

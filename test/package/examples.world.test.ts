@@ -13,6 +13,7 @@ import tools from '../package.json' with { type: 'json' }
 import { startEpmd } from '../peers/erlang/erlang.ts'
 import { freePort } from '../support/free-ports.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { isFull, itInFullRun } from '../support/suites.ts'
 import { until } from '../support/until.ts'
 import { installPackage, run } from './installed.ts'
 
@@ -86,7 +87,7 @@ describe('examples/hono', { skip: missing }, () => {
     // The program and rollcall share one copy.
     [`hono@${manifest.dependencies.hono}`],
   ]
-  for (const packages of versions) {
+  for (const packages of isFull ? versions : versions.slice(0, 1)) {
     it(`compiles strictly, and runs on Node.js and workerd, with ${packages[0]}`, async (t) => {
       const cwd = await install('hono', { packages })
       assert.equal(await run([TSC, '--declaration'], { cwd, bin }), '')
@@ -118,14 +119,18 @@ describe('examples/hono', { skip: missing }, () => {
     })
   }
 
-  it('compiles if pnpm has installed a scoped release under an alias', { skip: missingPrograms('pnpm') }, async () => {
-    const repack = 'tar -xzf "$0" && (cd package && npm pkg set name=@acme/rollcall) && tar -czf scoped.tgz package'
-    await run(['sh', '-c', repack, tarball], { cwd: top, bin })
-    const packages = [pinned('zod-oldest'), pinned('hono-newest')]
-    const cwd = await install('hono', { packages, installer: pnpm, rollcall: `rollcall@file:${top}/scoped.tgz` })
-    await writeFile(join(cwd, 'source.ts'), SCHEMA)
-    assert.equal(await run([TSC], { cwd, bin }), '')
-  })
+  itInFullRun(
+    'compiles if pnpm has installed a scoped release under an alias',
+    { skip: missingPrograms('pnpm') },
+    async () => {
+      const repack = 'tar -xzf "$0" && (cd package && npm pkg set name=@acme/rollcall) && tar -czf scoped.tgz package'
+      await run(['sh', '-c', repack, tarball], { cwd: top, bin })
+      const packages = [pinned('zod-oldest'), pinned('hono-newest')]
+      const cwd = await install('hono', { packages, installer: pnpm, rollcall: `rollcall@file:${top}/scoped.tgz` })
+      await writeFile(join(cwd, 'source.ts'), SCHEMA)
+      assert.equal(await run([TSC], { cwd, bin }), '')
+    },
+  )
 })
 
 describe('examples/core-loop', { skip: missing }, () => {

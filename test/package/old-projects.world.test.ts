@@ -12,7 +12,7 @@ import { call, missingHost, openAccount, shell, versionOf } from './cloud-accoun
 import { installPackage } from './installed.ts'
 
 const RELEASES = { '0.3.0': '9a30122', '0.4.0': '220421c' }
-const USUAL = new Set(['0.3.0 worker', '0.4.0 lambda'])
+const USUAL = '0.4.0 worker'
 const CONFIGS = { worker: 'wrangler.toml', lambda: 'rollcall.yaml' }
 const NODE = 'shop@web1.example.com'
 
@@ -102,7 +102,7 @@ describe('a project with an edited config keeps its name, its token and its leas
 }, () => {
   for (const [version, commit] of Object.entries(RELEASES)) {
     for (const host of Object.keys(CONFIGS)) {
-      if (!isFull && !USUAL.has(`${version} ${host}`)) continue
+      if (!isFull && `${version} ${host}` !== USUAL) continue
       it(`from init ${host} of ${version}`, { skip: missingCommit(commit) || missingHost(host) }, (t) =>
         upgradeProject(t, version, host),
       )

@@ -11,6 +11,7 @@ import { untilFullMesh } from '../support/full-mesh.ts'
 import { missingNamespaces } from '../support/namespaces.ts'
 import { linesBelow } from '../support/printed-steps.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { isFull } from '../support/suites.ts'
 import { HANG_MS, until } from '../support/until.ts'
 import { call, missingHost, openAccount, shell, versionOf } from './cloud-account.ts'
 import { installPackage } from './installed.ts'
@@ -141,6 +142,7 @@ describe('a project deploys, replaces two tokens, adds staging and upgrades, and
   skip: installed.missing || missingPrograms('elixir') || missingNamespaces(),
   concurrency: true,
 }, () => {
-  for (const host of ['worker', 'lambda'])
+  // In the usual run, first-deploy.world.test.ts has Lambda.
+  for (const host of isFull ? ['worker', 'lambda'] : ['worker'])
     it(`with init ${host}`, { skip: missingHost(host) }, (t) => tellStory(t, host))
 })

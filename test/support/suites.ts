@@ -31,6 +31,8 @@ export const PARTS: Readonly<Record<string, string>> = {
 export const FULL_ONLY: readonly string[] = [
   // The core's tests on every runtime. In the usual run, other tests start each of these runtimes.
   'test/lab/runtimes/runtimes.world.test.ts',
+  // The tarball with every package manager. The usual run installs it with npm and pnpm.
+  'test/package/managers.world.test.ts',
   // Mutation tests of the input limits.
   'test/lab/mutants/bounds.world.test.ts',
   // Minutes of faults or load. Shorter tests in the usual run use the same programs.

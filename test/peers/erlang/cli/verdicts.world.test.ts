@@ -37,6 +37,13 @@ const ROWS = [
   { name: 'every cookie wrong', fault: FAULTS.cookie, count: 2, healthy: 0, status: 1, once: 1 },
   { name: 'every epmd closed', fault: FAULTS.epmd, count: 2, healthy: 0, status: 1, once: 1 },
 ]
+// These vary the fault of another row.
+const ONLY_IN_FULL_RUN = new Set([
+  'distribution port that resets',
+  'one of two stopped',
+  'every cookie wrong',
+  'every epmd closed',
+])
 
 const NOTHING_WORKS = {
   status: 1,
@@ -106,6 +113,7 @@ function untilSettled(lab, { connected, failing, code, host = 0 }) {
 
 describe('every reader agrees with the nodes', { concurrency: 2, skip: LAB_TEST.skip }, () => {
   for (const [row, { name, fault, count = 3, healthy, ...expected }] of ROWS.entries()) {
+    if (!isFull && ONLY_IN_FULL_RUN.has(name)) continue
     test(name, { timeout: 900_000 }, async (t) => {
       const lab = await openLab(t, count)
       const peers = await Promise.all(

@@ -10,7 +10,7 @@ import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { serveLoopback } from '../../../support/loopback.ts'
 import type { Peer } from '../erlang.ts'
 import { compile, startClient } from './erlang-client.ts'
-import { missingReleases, releases } from '../../../support/otp.ts'
+import { joinReleases, missingReleases } from '../../../support/otp.ts'
 import { soon, until } from '../../../support/until.ts'
 
 /** What a client sends with `POST plan`. */
@@ -22,7 +22,7 @@ interface Asked {
 
 const [FIRST, SECOND, THIRD] = ['first@127.0.0.1', 'second@127.0.0.1', 'third@127.0.0.1'] as const
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   describe(`the client for Erlang and its peers on OTP ${otp}`, {
     skip: missingReleases([otp]),
     timeout: 600_000,

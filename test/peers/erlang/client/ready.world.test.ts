@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { nowhere, responds, serveLoopback } from '../../../support/loopback.ts'
-import { releases } from '../../../support/otp.ts'
+import { joinReleases } from '../../../support/otp.ts'
 import { labSuite, openLab, startAlone, statusOf, untilStatus } from './client-lab.ts'
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   describe(`ready, on OTP ${otp}`, labSuite(otp), () => {
     it('becomes true in an outage of the function or a source, but not after a mistake in the node', async (t) => {
       const serve = async (handle) => (await serveLoopback(t, handle)).url

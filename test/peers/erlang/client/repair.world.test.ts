@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { COOKIE } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
-import { releases } from '../../../support/otp.ts'
+import { joinReleases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { startNamed } from '../../dns/named.ts'
@@ -30,7 +30,7 @@ async function untilAll(peers: readonly Peer[], key: string, expected: string | 
   await Promise.all(peers.map((peer) => untilStatus(peer, key, expected)))
 }
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   describe(`the client during and after a fault, on OTP ${otp}`, labSuite(otp), () => {
     it('reconnects a partition and a restarted node while the function is down, and formed follows', async (t) => {
       const lab = await openLab(t, otp, { listed: [1, 2, 3] })

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
-import { releases } from '../../../support/otp.ts'
+import { joinReleases } from '../../../support/otp.ts'
 import { soon, until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { type Lab, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
@@ -18,7 +18,7 @@ async function seenAtStart(lab: Lab, peer: Peer, more = PATIENT) {
   return { peers, hasLeader, joined }
 }
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   describe(`the start of the client on OTP ${otp}`, labSuite(otp), () => {
     it('returns at once on the first node, and on each later one with its peers and the global names', async (t) => {
       const lab = await openLab(t, otp)

@@ -10,7 +10,7 @@ import { basenameOf } from '../../../../core/model/node-name.ts'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { freePort } from '../../../support/free-ports.ts'
-import { missingReleases, releases } from '../../../support/otp.ts'
+import { joinReleases, missingReleases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { type ControlledMesh, COOKIE, openControlledMesh, seen } from './controller-mesh.ts'
@@ -25,7 +25,7 @@ const RECORD_HIDDEN = `
   end),
   receive recording -> ok end`
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   for (const carrier of ['TCP', 'TLS']) {
     suite(`The preflight over ${carrier}, on OTP ${otp}`, {
       skip: missingReleases([otp], 'epmd', 'openssl'),

@@ -3,7 +3,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { CLI, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { COOKIE } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
-import { releases } from '../../../support/otp.ts'
+import { joinReleases } from '../../../support/otp.ts'
 import { type Lab, labSuite, openLab } from '../client/client-lab.ts'
 import { lossesOf } from '../client/erlang-client.ts'
 import type { Peer } from '../erlang.ts'
@@ -43,7 +43,7 @@ async function startSidecar(t: TestContext, lab: Lab): Promise<void> {
   startCli(['agent'], { cwd: directory.path, program: [program, ...args] })
 }
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   describe(`a resumed node, on OTP ${otp}`, labSuite(otp), () => {
     for (const dialler of ['sidecar', 'client']) {
       it(`closes its stale connections before a ${dialler} dials it, so its peers stay connected`, async (t) => {

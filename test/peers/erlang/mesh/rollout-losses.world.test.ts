@@ -4,7 +4,7 @@ import { type Agent, createAgent } from '../../../../agent/agent.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { type Peer, startErl } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
-import { missingReleases, releases } from '../../../support/otp.ts'
+import { joinReleases, missingReleases } from '../../../support/otp.ts'
 import { type Samples, startSamples } from '../../dns/samples.ts'
 import { random } from '../../../support/rounds.ts'
 import { until } from '../../../support/until.ts'
@@ -33,7 +33,7 @@ interface Pod {
   readonly agent: Agent
 }
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   suite(`A rolling deploy of ${REPLICAS} nodes that DNS lists, on OTP ${otp}`, {
     skip: missingReleases([otp]),
     timeout: 600_000,

@@ -11,7 +11,7 @@ import { parseConfig } from '../../../../core/config/config.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { COUNT_NODEDOWN, type Epmd, NODEDOWNS, type Peer, startEpmd, startErl } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
-import { missingReleases, releases } from '../../../support/otp.ts'
+import { joinReleases, missingReleases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
 
@@ -47,7 +47,7 @@ async function reportsBeside({ file, url }: Sidecar): Promise<string[]> {
   return [page, describeStatus({ ...status, events: [] }).join('\n'), JSON.stringify(checks)]
 }
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   suite(`Two nodes that cannot connect to each other, on OTP ${otp}`, {
     skip: missingReleases([otp]) || missingPrograms('erl', 'epmd'),
     timeout: 600_000,
