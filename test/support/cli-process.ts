@@ -110,8 +110,10 @@ export async function temporaryDirectory(
   directories.add(path)
   async function remove(): Promise<void> {
     directories.delete(path)
-    // A test that runs at the same time has a directory of its own.
-    for (const [child, cwd] of running) if (!directories.has(cwd)) child.kill('SIGKILL')
+    for (const [child, cwd] of running) {
+      // While there are other directories, a command elsewhere may belong to a test that still runs.
+      if (`${cwd}/`.startsWith(`${path}/`) || directories.size === 0) child.kill('SIGKILL')
+    }
     await rm(path, { recursive: true, force: true })
   }
   return { path, remove }
