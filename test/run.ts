@@ -65,7 +65,7 @@ function isInPart(file: string): boolean {
 
 function runQuickTests(title: string, files: readonly string[]): Promise<boolean> {
   console.log(`Running ${title}...`)
-  return runQueues([{ files, concurrency: 4, imports: ['dead-end.ts'] }], QUICK_TIMEOUT_MS)
+  return runQueues([[{ files, concurrency: 4, imports: ['dead-end.ts'] }]], QUICK_TIMEOUT_MS)
 }
 
 async function runWorldTests(): Promise<boolean> {
@@ -75,13 +75,13 @@ async function runWorldTests(): Promise<boolean> {
   console.log('Running the tests with real programs...')
   const last = isFull ? LAST_IN_FULL_RUN : []
   const queues = [
-    // These wait for real programs most of the time, so two cores can run five.
-    { files: testFiles([WORLD_TESTS], [...GUARANTEES, ...CPU_BOUND, ...BACKGROUND, ...last]), concurrency: 5 },
+    // These wait for real programs most of the time, so two cores can run four.
+    { files: testFiles([WORLD_TESTS], [...GUARANTEES, ...CPU_BOUND, ...BACKGROUND, ...last]), concurrency: 4 },
     { files: testFiles(GUARANTEES), concurrency: 1 },
-    { files: [...testFiles(CPU_BOUND), ...testFiles(last)], concurrency: 1 },
+    { files: testFiles(CPU_BOUND), concurrency: 2 },
     { files: testFiles(BACKGROUND), concurrency: 2, imports: ['low-priority.ts'] },
   ]
-  return await runQueues(queues, WORLD_TIMEOUT_MS)
+  return await runQueues([queues, [{ files: testFiles(last), concurrency: 1 }]], WORLD_TIMEOUT_MS)
 }
 
 // The root's node_modules/.bin may have a `node` too, but the tests must start the one that runs them.

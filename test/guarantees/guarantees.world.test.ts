@@ -22,7 +22,7 @@ function isSlow({ scenario: { name, slowIn = [] }, setup }: Cell): boolean {
 }
 
 // A cluster waits for its timers most of the time.
-describe('the guarantees', { skip: missingForClusters(), concurrency: isFull ? 5 : 3 }, () => {
+describe('the guarantees', { skip: missingForClusters(), concurrency: isFull ? 8 : 4 }, () => {
   let programs: Programs
   before(async () => {
     programs = await buildPrograms()

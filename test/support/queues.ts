@@ -16,8 +16,11 @@ export interface Queue {
 
 const COMMON_IMPORTS = ['compile-cache.js', 'whole-output.ts']
 
-/** Prints the report, and resolves with whether every test passed. `timeoutMs` applies to each test. */
-export async function runQueues(queues: readonly Queue[], timeoutMs: number): Promise<boolean> {
+/**
+ * Runs one stage after the other, each with all its queues at once. Prints the report, and resolves with whether every
+ * test passed. `timeoutMs` applies to each test.
+ */
+export async function runQueues(stages: readonly Queue[][], timeoutMs: number): Promise<boolean> {
   const events = new PassThrough({ objectMode: true })
   let hasPassed = true
 
@@ -39,7 +42,11 @@ export async function runQueues(queues: readonly Queue[], timeoutMs: number): Pr
     await Promise.all(Array.from({ length: concurrency }, work))
   }
 
-  const running = Promise.all(queues.map(runQueue)).finally(() => events.end())
+  async function runStages(): Promise<void> {
+    for (const queues of stages) await Promise.all(queues.map(runQueue))
+  }
+
+  const running = runStages().finally(() => events.end())
   await Promise.all([running, pipeline(report(events), process.stdout, { end: false })])
   return hasPassed
 }

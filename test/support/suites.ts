@@ -50,7 +50,7 @@ export const FULL_ONLY: readonly string[] = [
 /** These run several clusters at once, so they have their own queue. */
 export const GUARANTEES: readonly string[] = ['test/guarantees/*.world.test.ts']
 
-/** World tests that keep a core busy. They run one at a time, so that they do not starve the tests with real nodes. */
+/** World tests that keep a core busy. Only two run at a time, so that they do not starve the tests with real nodes. */
 export const CPU_BOUND: readonly string[] = [
   'test/package/{clone,deployed,entries,everywhere,examples,first-deploy,git,managers,old-projects,package,project-story,release}.world.test.ts',
   'test/infra/aws.world.test.ts',
@@ -60,8 +60,13 @@ export const CPU_BOUND: readonly string[] = [
   'test/peers/containers/docker.world.test.ts',
 ]
 
-/** In the full run, moto must list megabytes within the store's timeout. These wait until the machine is less busy. */
-export const LAST_IN_FULL_RUN: readonly string[] = ['test/contract/dynamodb-store.world.test.ts']
+/** In the full run these need a machine to themselves, so they run after all others. */
+export const LAST_IN_FULL_RUN: readonly string[] = [
+  // moto must list megabytes within the store's timeout.
+  'test/contract/dynamodb-store.world.test.ts',
+  // 200 members must complete their handshakes within the dial timeout.
+  'test/peers/erlang/mesh/degree.world.test.ts',
+]
 
 /** World tests that only compute. They run at the lowest priority, so they must not depend on a real timeout. */
 export const BACKGROUND: readonly string[] = [

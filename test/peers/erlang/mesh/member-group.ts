@@ -18,7 +18,7 @@ const members = await Promise.all(
     const node = await startMember({ name, cookie: 'degree', port })
     // A surplus connection that its peer has dialled again stays for `confirm`. The default is longer than the test waits.
     const policy = { confirm: '5s' }
-    const web = { interval: '1s', mesh: { degree: 8 }, policy, sources: [{ static: { nodes: all } }] }
+    const web = { mesh: { degree: 8 }, policy, sources: [{ static: { nodes: all } }] }
     const config = parseConfig({ node: name, topologies: { web }, log: { level: 'error' } }, { file: 'group', env: {} })
     await createAgent(config, { distribution: distributionOf(node) }).start()
     return node
