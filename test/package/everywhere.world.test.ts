@@ -48,7 +48,8 @@ describe('the packed package', { skip: installed.missing }, () => {
 
   for (const node of nodes) {
     describe(`on Node ${node.version}`, { skip: node.missing || skip }, () => {
-      checkLibrary(installed, node)
+      // package.world.test.ts has the library on this Node.js.
+      if (node.bin !== bin) checkLibrary(installed, node)
       if (isFull || node.bin === bin) checkWholeCommand(commandOf(installed, node), surroundings)
     })
   }
