@@ -5,7 +5,7 @@ import { globSync } from 'node:fs'
 import { delimiter, dirname, join, matchesGlob } from 'node:path'
 import { parseArgs } from 'node:util'
 import { pack } from './package/installed.ts'
-import { runQueues } from './support/queues.ts'
+import { type Queue, runQueues } from './support/queues.ts'
 import {
   BACKGROUND,
   CPU_BOUND,
@@ -56,11 +56,11 @@ function testFiles(patterns: readonly string[], except: readonly string[] = []):
   const files = globSync(patterns, { exclude: ['**/node_modules'] }).toSorted()
   const excluded = new Set(globSync([...except, ...(isFull ? [] : FULL_ONLY)], { exclude: ['**/node_modules'] }))
   const first = START_FIRST.flatMap((pattern) => globSync(pattern).toSorted()).filter((file) => files.includes(file))
-  return [...new Set([...first, ...files])].filter((file) => !excluded.has(file) && isInPart(file))
+  return [...new Set([...first, ...files])].filter((file) => !excluded.has(file))
 }
 
-function isInPart(file: string): boolean {
-  return values.part === undefined || values.part === Object.keys(PARTS).find((part) => matchesGlob(file, PARTS[part]))
+function partOf(file: string): string {
+  return Object.keys(PARTS).find((part) => matchesGlob(file, PARTS[part]))
 }
 
 function runQuickTests(title: string, files: readonly string[]): Promise<boolean> {
@@ -81,7 +81,16 @@ async function runWorldTests(): Promise<boolean> {
     { files: testFiles(CPU_BOUND), concurrency: 2 },
     { files: testFiles(BACKGROUND), concurrency: 2, imports: ['low-priority.ts'] },
   ]
-  return await runQueues([queues, [{ files: testFiles(last), concurrency: 1 }]], WORLD_TIMEOUT_MS)
+  const stages = [queues, [{ files: testFiles(last), concurrency: 1 }]]
+  if (values.part === undefined && !isFull) return await runQueues(stages, WORLD_TIMEOUT_MS)
+  // The parts of the full run take turns, so each has the same load as on a machine of its own.
+  const parts = values.part === undefined ? Object.keys(PARTS) : [values.part]
+  const inTurn = parts.flatMap((part) => stages.map((stage) => limitTo(part, stage)))
+  return await runQueues(inTurn, WORLD_TIMEOUT_MS)
+}
+
+function limitTo(part: string, queues: readonly Queue[]): Queue[] {
+  return queues.map((queue) => ({ ...queue, files: queue.files.filter((file) => partOf(file) === part) }))
 }
 
 // The root's node_modules/.bin may have a `node` too, but the tests must start the one that runs them.

@@ -19,7 +19,7 @@ export function shareBuilds(): string {
   return process.env.SHARED_BUILDS
 }
 
-/** Returns what `build` has returned, which must be JSON. It gets an empty directory. Its failure fails every caller. */
+/** Returns the result of `build`, which must be JSON. It gets an empty directory. Its failure fails every caller. */
 export async function buildOnce<T>(name: string, build: (directory: string) => Promise<T>): Promise<T> {
   const directory = join(shareBuilds(), name)
   const file = `${directory}.json`
