@@ -1,5 +1,4 @@
 import { parentPort } from 'node:worker_threads'
-import { LightController } from './light-signal.ts'
 import { runSeed, type SeedOptions } from './seed-run.ts'
 
 /** One seed for a worker thread. */
@@ -9,7 +8,6 @@ export interface Job extends SeedOptions {
 
 // An agent aborts many signals, each with an error. Without stack traces a run takes a sixth less time.
 Error.stackTraceLimit = 0
-Object.assign(globalThis, { AbortController: LightController })
 
 parentPort?.on('message', (job: Job) => void runJob(job))
 
