@@ -37,6 +37,7 @@ export const FULL_ONLY: readonly string[] = [
   'test/lab/mutants/bounds.world.test.ts',
   // Minutes of faults or load. Shorter tests in the usual run use the same programs.
   'test/peers/erlang/mesh/chaos.world.test.ts',
+  'test/peers/erlang/mesh/degree.world.test.ts',
   'test/peers/dns/cached.world.test.ts',
   'test/agent/plugins/function/fleet.world.test.ts',
   // Minutes of image builds, with buildah. The usual run has `docker compose config`.

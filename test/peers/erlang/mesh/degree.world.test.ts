@@ -4,14 +4,13 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { freePort } from '../../../support/free-ports.ts'
-import { isFull } from '../../../support/suites.ts'
 import type { Group } from './member-group.ts'
 import { until } from '../../../support/until.ts'
 
-const [PROCESSES, EACH] = [10, isFull ? 20 : 4]
+const [PROCESSES, EACH] = [10, 20]
 const names = (process: number) => Array.from({ length: EACH }, (_, index) => `app@127.1.${process}.${index + 1}`)
 
-test(`${PROCESSES * EACH} JavaScript members with degree 8 form one mesh, lose three of ten, and heal`, async (t) => {
+test('200 JavaScript members with degree 8 form one mesh, lose three of ten, and heal', async (t) => {
   const port = await freePort()
   const groups = Array.from({ length: PROCESSES }, (_, index) => names(index))
   const children: ChildProcess[] = []
