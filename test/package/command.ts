@@ -5,10 +5,12 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, it, type TestContext } from 'node:test'
 import { decode, encode } from 'dns-packet'
+import { sourceSchemas } from '../../core/config/source-kinds.ts'
+import { knownKeys } from '../../core/schema/errors.ts'
 import manifest from '../../package.json' with { type: 'json' }
 import { type Ended, type Running, startCli, temporaryDirectory } from '../support/cli-process.ts'
 import { PLUGIN_SPECIFIERS, writePluginPackages, writeTree } from '../support/plugin-packages.ts'
-import { until } from '../support/until.ts'
+import { HANG_MS, until } from '../support/until.ts'
 
 /** The command in one of the forms in which a user can have it. */
 export interface Command {
@@ -142,7 +144,17 @@ export async function lookAt(
   shell: Shell,
   sources: readonly (string | object)[],
 ): Promise<Readonly<Record<string, string[]>>> {
-  return await lookWith(shell, await shell.write('look.yaml', { topologies: { web: { sources } } }))
+  return await lookWith(
+    shell,
+    await shell.write('look.yaml', { topologies: { web: { sources: sources.map(withLongTimeout) } } }),
+  )
+}
+
+/** On a busy machine, loading the code of other sources can take all of a default timeout. */
+export function withLongTimeout(source: string | object): string | object {
+  if (typeof source === 'string') return source
+  const [[kind, options]] = Object.entries(source)
+  return knownKeys(sourceSchemas[kind]).includes('timeout') ? { [kind]: { timeout: HANG_MS, ...options } } : source
 }
 
 async function lookWith(shell: Shell, config: string): Promise<Readonly<Record<string, string[]>>> {

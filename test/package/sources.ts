@@ -11,7 +11,7 @@ import { serveLoopback } from '../support/loopback.ts'
 import { exampleAt, HTTP_KINDS } from '../support/source-examples.ts'
 import { startUpstream } from '../support/upstream.ts'
 import { type Call, ec2Page, type Reply, serveAws } from '../support/aws-server.ts'
-import { type Command, type Shell, serveNames } from './command.ts'
+import { type Command, serveNames, type Shell, withLongTimeout } from './command.ts'
 import type { Surroundings } from './surroundings.ts'
 
 const OWN = `import { basename } from 'node:path'
@@ -23,7 +23,7 @@ export const source = ({
 })
 `
 
-/** One source of each kind that can be queried, each with a server on the loopback, and the nodes that they list, in the same order. */
+/** One source of each kind that can be queried, each with a server on the loopback, and the nodes that they list. */
 export async function openEverySource(
   t: TestContext,
   {
@@ -95,7 +95,7 @@ export async function openEverySource(
 /** Queries the example of each source of an HTTP API at a server that refuses it. Its status shows that the command has loaded and run the source. */
 export async function queryHttpSources(t: TestContext, shell: Shell, command: Command): Promise<void> {
   const { url } = await serveLoopback(t, (_request, response) => void response.writeHead(418).end())
-  const sources = HTTP_KINDS.map((kind) => ({ [kind]: exampleAt(kind, url) }))
+  const sources = HTTP_KINDS.map((kind) => withLongTimeout({ [kind]: exampleAt(kind, url) }))
   const config = await shell.write('refused.yaml', { node: 'app@10.0.0.1', topologies: { web: { sources } } })
   const options = { cwd: dirname(config), program: command.program(), env: command.env?.() ?? {} }
   const { stdout } = await startCli(['look', '--json', '--config', config], options).ended

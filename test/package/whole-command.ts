@@ -38,7 +38,11 @@ export function checkWholeCommand(command: Command, surroundings: () => Surround
     const functionUrl = await serve(t)
     const plugin = command.lacksTypeScript ? 'untyped.mjs' : 'typed.ts'
     const { sources, nodes } = await openEverySource(t, { shell, functionUrl, surroundings: surroundings(), plugin })
-    assert.deepEqual(Object.values(await lookAt(shell, sources)).flat(), nodes)
+    // This source listens for a fixed time, so it does not share a process with the others.
+    const groups = Map.groupBy(sources, (source) => Object.hasOwn(source, 'postgres'))
+    const found: string[] = []
+    for (const group of groups.values()) found.push(...Object.values(await lookAt(shell, group)).flat())
+    assert.deepEqual(found.toSorted(), nodes.toSorted())
   })
 
   it('reports the status of a server that refuses a source', (t) => queryHttpSources(t, shell, command))
