@@ -47,7 +47,10 @@ function interpolateText(text: string, origin: ConfigOrigin, path: ConfigPath): 
 
 /** Creates the error for a secret that is empty once the variables in `written` are replaced. */
 export function emptySecret(file: string, path: ConfigPath, written: string): Error {
-  return configError(file, path, `the secret ${written} is empty. Give it a value.`)
+  // Name only the variable: its default may be a secret, and the text around it may have line breaks.
+  const variable = /\$\{\w+/.exec(written)?.[0]
+  const subject = variable === undefined ? 'the secret' : `the secret ${variable}}`
+  return configError(file, path, `${subject} is empty. Give it a value.`)
 }
 
 /** Replaces the variables in one string, and changes nothing else. Throws as {@link interpolate}. */

@@ -496,7 +496,15 @@ describe('a variable in a config', () => {
       './own.ts': { password: '${T:-}' },
     }
     for (const [kind, options] of Object.entries(secrets)) {
-      assert.ok(errorOf(sources({ [kind]: options })).includes(empty('${T:-}')), kind)
+      assert.ok(errorOf(sources({ [kind]: options })).includes(empty('${T}')), kind)
+    }
+  })
+
+  it('that is blank is rejected as a secret in one line, without its default', () => {
+    for (const token of ['${T:-hunter2}', '${T}\n', '\n']) {
+      const message = errorOf(sources({ function: { url: 'http://h', token } }), { T: ' ' })
+      assert.match(message, /the secret (\$\{T\} )?is empty/)
+      assert.doesNotMatch(message, /hunter2|\n/)
     }
   })
 
