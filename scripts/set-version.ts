@@ -15,7 +15,7 @@ const PLACES: Readonly<Record<string, RegExp>> = {
   [`${CLIENT}/src/rollcall_health.erl`]: /(?<=define\(VERSION, ")[^"]+/g,
   'infra/kubernetes/deployment.yaml': IMAGE_TAG,
   'infra/kubernetes/controller/statefulset.yaml': IMAGE_TAG,
-  'docs/guides/aws.md': IMAGE_TAG,
+  'examples/ecs.md': IMAGE_TAG,
 }
 // A semantic version without build metadata, which an image tag cannot have.
 const VERSION = /^(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}(-[a-z\d-]+(\.[a-z\d-]+)*)?$/i

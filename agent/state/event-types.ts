@@ -1,8 +1,8 @@
-// The events that an agent emits. docs/reference/monitoring.md describes each of them, and run/events.ts delivers them.
+// The events that an agent emits. agent/docs/monitoring.md describes each of them, and run/events.ts delivers them.
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { PlanEvent } from '../../core/plan/types.ts'
 
-/** An event, as listeners and the log receive it. `type` is stable across versions. docs/reference/monitoring.md lists all types. */
+/** An event, as listeners and the log receive it. `type` is stable across versions. agent/docs/monitoring.md lists all types. */
 export type AgentEvent =
   | (PlanEvent & { reason?: undefined })
   | {

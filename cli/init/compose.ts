@@ -72,7 +72,7 @@ export function composeFiles(all: readonly ComposeFile[], context: ControllerCon
           ),
           ...globalNetworks.map(
             (network) =>
-              `Other Compose projects can use the network ${network}. If another environment does, its nodes can join this cluster: docs/guides/containers.md#a-second-environment.`,
+              `Other Compose projects can use the network ${network}. If another environment does, its nodes can join this cluster: agent/docs/compose.md#a-second-environment.`,
           ),
           ...services.flatMap((each) => serviceWarnings(each, { isAlone: services.length === 1, isLong })),
           ...(cookie.isChosen ? [`${cookie.variable} in ${envFile} must be the cookie that the nodes have.`] : []),
@@ -237,7 +237,7 @@ function fileWarnings({ file, text, services, networks }: ComposeFile, all: read
       : [
           `The app is also in ${listNames(others.map((other) => other.file))}, but init has used only ${file}. To choose a file, set COMPOSE_FILE.`,
         ]),
-    ...(isSwarm ? [`${file} looks like a Swarm stack, which needs changes: docs/guides/containers.md.`] : []),
+    ...(isSwarm ? [`${file} looks like a Swarm stack, which needs changes: examples/container-platforms.md.`] : []),
   ]
 }
 

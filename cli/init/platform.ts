@@ -159,7 +159,9 @@ function platformNotes(chosen: InitPlatform | undefined, { workloads, compose, o
       ? []
       : unnamed.filter(({ services }) => services.length > 0 || (chosen ?? others[0]) === undefined)
   return section('These files are not for:', [
-    ...others.map(({ name, file }) => `${name} (${file}). To run a controller there, see docs/guides/containers.md.`),
+    ...others.map(
+      ({ name, file }) => `${name} (${file}). To run a controller there, see examples/container-platforms.md.`,
+    ),
     ...(workload === undefined ? [] : [`Kubernetes (${workload.file}). For that, run rollcall init kubernetes.`]),
     ...(app === undefined ? [] : [`Docker Compose (${app.file}). If your nodes run there, run rollcall init compose.`]),
   ])
@@ -181,7 +183,7 @@ async function filesForSource(others: readonly OtherPlatform[], context: Project
   const release = readRelease(files, project)
   const more = [
     others.length === 0
-      ? 'init does not know where production runs, so this is only the config. To deploy it: docs/guides/controller.md.'
+      ? 'init does not know where production runs, so this is only the config. To deploy it: agent/docs/controller.md.'
       : "A controller in its own service does not have the app's variables. Give it the values that the app has.",
     ...basenameNotes(used, release),
     ...cookieNotes(release),

@@ -159,7 +159,7 @@ describe('the worker', () => {
     for (const response of await Promise.all(waiting)) assert.equal(response.status, 200)
   })
 
-  it('lists the nodes of each recipe in docs/guides/json-api.md', async (t) => {
+  it('lists the nodes of each recipe in examples/json-apis.md', async (t) => {
     const { recipes, env } = await serveRecipes(t)
     const topologies = Object.fromEntries(recipes.map(({ name, source }) => [name, { sources: [source] }]))
     const worker = await start({ ...env, ROLLCALL_CONFIG: JSON.stringify({ topologies, auth: 'none' }) })

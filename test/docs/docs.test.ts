@@ -20,7 +20,15 @@ import { serve } from '../../functions/node.ts'
 import { createFakeLog, createFakeView } from '../support/fakes.ts'
 import { freePort } from '../support/free-ports.ts'
 import { configurationPage, sourcesPage } from '../../scripts/reference.ts'
-import { blocks, configsIn, documents, exampleEnv as env, headingsOf, PLACEHOLDER } from '../support/documents.ts'
+import {
+  blocks,
+  configsIn,
+  documents,
+  exampleEnv as env,
+  headingsOf,
+  PLACEHOLDER,
+  readDocument,
+} from '../support/documents.ts'
 
 const ROOT = new URL('../..', import.meta.url)
 
@@ -69,7 +77,7 @@ describe('the documents', () => {
 
   test('are all in the index of the README', async () => {
     const [, index = ''] = (await readFile(new URL('README.md', ROOT), 'utf8')).split('## Documentation')
-    const missing = (await documents()).filter(({ path }) => path.startsWith('docs/') && !index.includes(`(${path})`))
+    const missing = (await documents()).filter(({ path }) => path.includes('docs/') && !index.includes(`(${path})`))
     assert.deepEqual(
       missing.map(({ path }) => path),
       [],
@@ -162,7 +170,7 @@ describe('the documents', () => {
   })
 
   test('the example of a JavaScript node runs, is called, calls, and ends with SIGTERM', async (t) => {
-    const [example = ''] = blocks(await readFile(new URL('docs/guides/javascript.md', ROOT), 'utf8'), 'js')
+    const [example = ''] = blocks(await readFile(new URL('agent/docs/javascript-node.md', ROOT), 'utf8'), 'js')
     const directory = await mkdtemp(join(import.meta.dirname, 'example-'))
     t.after(() => rm(directory, { recursive: true }))
     const file = join(directory, 'cart.ts')
@@ -193,18 +201,18 @@ describe('the documents', () => {
     )
   })
 
-  test('every event of an agent stands in docs/reference/monitoring.md', async () => {
-    const decision = await readFile(new URL('docs/reference/monitoring.md', ROOT), 'utf8')
+  test('every event of an agent is documented', async () => {
+    const pages = await Promise.all(['docs/reference/monitoring.md', 'agent/docs/monitoring.md'].map(readDocument))
     const types = [...createEvents(createFakeLog).counts().keys()]
     assert.ok(types.length > 30, types.join())
     assert.deepEqual(
-      types.filter((type) => !decision.includes(`\`${type}\``)),
+      types.filter((type) => !pages.join('').includes(`\`${type}\``)),
       [],
     )
   })
 
-  test('docs/reference/monitoring.md has every metric of an agent', async () => {
-    const page = await readFile(new URL('docs/reference/monitoring.md', ROOT), 'utf8')
+  test('agent/docs/monitoring.md has every metric of an agent', async () => {
+    const page = await readFile(new URL('agent/docs/monitoring.md', ROOT), 'utf8')
     const names = metricsOf(createFakeView()).map(({ name }) => name)
     assert.ok(names.length > 10, names.join())
     assert.deepEqual(

@@ -48,10 +48,10 @@ test('the config in the Lambda variables of infra/README.md is valid', async () 
   assert.deepEqual(Object.keys(parseConfig(raw, { file: 'ROLLCALL_CONFIG', env: {} }).topologies), ['web'])
 })
 
-test('the server of docs/guides/function-deploy.md registers and lists a node, as docs/reference/api.md shows', {
+test('the server of examples/function-hosts.md registers and lists a node, as docs/reference/api.md shows', {
   skip: missingPrograms('curl'),
 }, async (t) => {
-  const [page, quickstart] = await Promise.all([guide('function-deploy'), guide('quickstart')])
+  const [page, quickstart] = await Promise.all([readDocument('examples/function-hosts.md'), guide('quickstart')])
   const program = blocks(page, 'js').find((body) => body.startsWith('// server.js\n')) ?? assert.fail('no server.js')
   const directory = await mkdtemp(join(import.meta.dirname, 'example-'))
   t.after(() => rm(directory, { recursive: true }))
@@ -81,8 +81,8 @@ test("the core's example in docs/reference/api.md prints what it says", async ()
   assert.equal(stdout, example.split('// ').at(-1))
 })
 
-test('the sidecar of docs/guides/aws.md does not stop the task when it exits, and has the name of its node', async () => {
-  const page = await guide('aws')
+test('the sidecar of examples/ecs.md does not stop the task when it exits, and has the name of its node', async () => {
+  const page = await readDocument('examples/ecs.md')
   const { essential, restartPolicy, command } = JSON.parse(blocks(page, 'json').at(-1) ?? '')
   assert.deepEqual([essential, restartPolicy.enabled], [false, true])
   const [, host] = /export RELEASE_NODE=".*@(.*)"/.exec(await guide('node-names')) ?? []
@@ -90,7 +90,7 @@ test('the sidecar of docs/guides/aws.md does not stop the task when it exits, an
 })
 
 test('the Cloud Run command gives the server each variable that it and its config read', async () => {
-  const page = await guide('function-deploy')
+  const page = await readDocument('examples/function-hosts.md')
   const deploy = /gcloud run deploy[^`]*/.exec(page)?.[0] ?? ''
   const server = blocks(page, 'js').find((body) => body.startsWith('// server.js\n')) ?? ''
   const read = `${server}${blocks(page, 'json')[0]}`.match(/(?<=env\.|\$\{)\w+/g) ?? []

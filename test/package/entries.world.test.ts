@@ -29,9 +29,9 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const TSC = fileURLToPath(new URL('../../node_modules/.bin/tsc', import.meta.url))
 // Each program, with the guide that contains it.
 const PROGRAMS = {
-  'server.js': 'docs/guides/function-deploy.md',
+  'server.js': 'examples/function-hosts.md',
   'index.mjs': 'infra/README.md',
-  'controller.mjs': 'docs/guides/scheduled.md',
+  'controller.mjs': 'agent/docs/serverless.md',
 }
 const NODES = ['app@10.0.0.1', 'app@10.0.0.2']
 

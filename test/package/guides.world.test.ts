@@ -26,7 +26,7 @@ const PATH = [join(directory, 'node_modules/.bin'), bin, process.env['PATH']].jo
 const COOKIE = 'RELEASE_COOKIE=of-the-guides'
 const JOINED_AT_BOOT = "rpc 'IO.inspect(:persistent_term.get(:rollcall_joined_at_boot, false))'"
 
-const guide = (name: string) => readFile(join(root, `docs/guides/${name}.md`), 'utf8')
+const guide = (path: string) => readFile(join(root, path), 'utf8')
 const lineOf = (text: string, pattern: RegExp) => pattern.exec(text)?.[1] ?? assert.fail(`expected ${pattern}`)
 
 /** Creates an Elixir project with the lines for rel/env.sh.eex of a `page` and these `vmArgs`, and builds its release into the directory `app`. */
@@ -37,7 +37,7 @@ async function buildRelease(name: string, page?: string, vmArgs = ''): Promise<s
   await mix('release.init')
   if (page !== undefined) {
     const lines = blocks(page, 'sh').filter((block) => /export RELEASE_NODE|ROLLCALL_CONTROLLER/.test(block))
-    const naming = page.includes('(node-names.md)') ? blocks(await guide('node-names'), 'sh') : []
+    const naming = page.includes('/node-names.md)') ? blocks(await guide('docs/guides/node-names.md'), 'sh') : []
     await appendFile(join(cwd, 'rel/env.sh.eex'), [...naming, ...lines].join(''))
   }
   await appendFile(join(cwd, 'rel/vm.args.eex'), vmArgs)
@@ -97,8 +97,8 @@ async function startMachines(t: TestContext, { cwd, name, family }: { cwd: strin
 describe('Elixir releases form a cluster by following', {
   skip: missing || missingPrograms('elixir', 'named') || missingNamespaces(),
 }, () => {
-  it('docs/guides/fly.md, in a network with only IPv6', async (t) => {
-    const page = await guide('fly')
+  it('agent/docs/fly.md, in a network with only IPv6', async (t) => {
+    const page = await guide('agent/docs/fly.md')
     const cwd = await buildRelease('shop', page)
     await writeFile(join(cwd, 'fly.toml'), "app = 'shop'\nprimary_region = 'ams'\n")
     const printed = await run(['env', `PATH=${PATH}`, 'sh', '-c', lineOf(page, /npx (rollcall init.*)/)], { cwd, bin })
@@ -116,8 +116,8 @@ describe('Elixir releases form a cluster by following', {
     await untilConnected((host) => `${fly(host)} .${lineOf(page, /^ *fly ssh console .* -C "(.*)"/m)}`)
   })
 
-  it('docs/guides/aws.md, with a controller that they call at boot', async (t) => {
-    const page = await guide('aws')
+  it('examples/ecs.md, with a controller that they call at boot', async (t) => {
+    const page = await guide('examples/ecs.md')
     const cwd = await buildRelease('shop', page, `${blocks(page, 'text')[0]}-kernel net_setuptime ${PATIENT_S}\n`)
     await writeFile(join(cwd, 'rollcall.yaml'), blocks(page, 'yaml')[0] ?? '')
     const { own, hosts, start, ask, untilConnected } = await startMachines(t, { cwd, name: 'shop', family: 4 })
@@ -135,8 +135,8 @@ describe('Elixir releases form a cluster by following', {
     assert.partialDeepStrictEqual(cloudMap.calls[0]?.input, { NamespaceName: 'mesh.internal', ServiceName: 'shop' })
   })
 
-  it('docs/guides/controller.md, with its systemd unit and a node that joins at boot', async (t) => {
-    const page = await guide('controller')
+  it('agent/docs/controller.md, with its systemd unit and a node that joins at boot', async (t) => {
+    const page = await guide('agent/docs/controller.md')
     const cwd = await buildRelease('app', page, `-kernel net_setuptime ${PATIENT_S}\n`)
     const [config = ''] = blocks(page, 'yaml')
     const unit = await readFile(join(root, 'infra/systemd/controller.service'), 'utf8')
@@ -166,7 +166,7 @@ describe('Elixir releases form a cluster by following', {
   })
 
   it('docs/guides/scheduled.md, with one cron job for default releases', async (t) => {
-    const page = await guide('scheduled')
+    const page = await guide('docs/guides/scheduled.md')
     const cwd = await buildRelease('app')
     const config = blocks(page, 'yaml')[0].replaceAll('vm', 'machine')
     await writeFile(join(cwd, 'rollcall.yaml'), config)

@@ -28,14 +28,14 @@ function adapterFor(file: string, handler: string): string[] {
   return [NODE, '--input-type=module', '--eval', program]
 }
 
-/** Runs the programs of docs/guides/function-deploy.md. */
+/** Runs the programs of examples/function-hosts.md. */
 export function describeOtherHosts({ directory, root, missing }: Installed): void {
-  describe('docs/guides/function-deploy.md', { skip: missing || missingPrograms('postgres') }, () => {
+  describe('examples/function-hosts.md', { skip: missing || missingPrograms('postgres') }, () => {
     let [page, cwd] = ['', '']
     let postgres: Postgres
 
     before(async () => {
-      page = await readFile(join(root, 'docs/guides/function-deploy.md'), 'utf8')
+      page = await readFile(join(root, 'examples/function-hosts.md'), 'utf8')
       cwd = await mkdtemp(join(directory, 'hosts-'))
       // Node resolves rollcall's own imports from its real path, and other tests need the package without pg.
       await run(['cp', '-r', join(directory, 'node_modules'), join(directory, 'package.json'), cwd], {

@@ -18,7 +18,8 @@ import { installPackage } from './installed.ts'
 import { buildImage, createApp, editApp, openHosts } from './phoenix-app.ts'
 
 const NEXT_VERSION = '99.0.0'
-const GUIDE = blocks(await readDocument('docs/guides/function-deploy.md'), 'sh').join('')
+const PAGES = await Promise.all(['docs/guides/function-deploy.md', 'docs/guides/operations.md'].map(readDocument))
+const GUIDE = blocks(PAGES.join(''), 'sh').join('')
 
 const installed = await installPackage(dirname(process.execPath))
 after(installed.remove)

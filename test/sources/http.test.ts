@@ -83,7 +83,7 @@ const nodesOf = ({ members = [] }: Observation) => members.map(({ node, status }
 const messageOf = (observation: Observation) =>
   observation.outcome === 'failed' ? `${observation.error.code} ${observation.error.message}` : observation.reason
 
-describe('the recipes of docs/guides/json-api.md', () => {
+describe('the recipes of examples/json-apis.md', () => {
   it('list the nodes in the responses that each vendor documents', async (t) => {
     const { recipes, env } = await serveRecipes(t)
     assert.deepEqual(

@@ -8,11 +8,14 @@ const ROOT = join(import.meta.dirname, '../..')
 const PATTERNS = [
   '*.md',
   'docs/**/*.md',
+  'agent/docs/*.md',
+  'beam/*.md',
   'infra/*.md',
   'infra/monitoring/*.md',
   'clients/*/*.md',
   'examples/*.md',
   'test/*.md',
+  'test/lab/*/*.md',
 ]
 
 /** The text that the documents contain in place of a hash. */

@@ -28,7 +28,7 @@ const azure = 'management.azure.com/subscriptions/SUBSCRIPTION/resourceGroups/GR
 const gce = 'compute.googleapis.com/compute/v1/projects/my-project/aggregated/instances?filter=labels.mesh%3Dweb'
 
 /**
- * Answers in the form that each vendor documents, with the fields that matter here, by the heading of the recipe in docs/guides/json-api.md. The pages
+ * Answers in the form that each vendor documents, with the fields that matter here, by the heading of the recipe in examples/json-apis.md. The pages
  * of the vendors are those of December 2026.
  */
 const RECIPES: Readonly<Record<string, Recipe>> = {
@@ -317,7 +317,7 @@ function nic({ guid, ip, machine }: { guid: string; ip: string; machine?: string
   }
 }
 
-/** A recipe of docs/guides/json-api.md whose addresses lead to a server on the loopback. */
+/** A recipe of examples/json-apis.md whose addresses lead to a server on the loopback. */
 export interface ServedRecipe {
   readonly name: string
   /** The entry of `sources`. */
@@ -329,7 +329,7 @@ export interface ServedRecipe {
 /** Starts a server that answers like the API of every vendor, and gives the recipes for it. `env` has their variables. */
 export async function serveRecipes(t: TestContext): Promise<{ recipes: ServedRecipe[]; env: Record<string, string> }> {
   const { url } = await serveLoopback(t, (request, response) => void answer(request, response))
-  const page = await readFile(new URL('../../docs/guides/json-api.md', import.meta.url), 'utf8')
+  const page = await readFile(new URL('../../examples/json-apis.md', import.meta.url), 'utf8')
   const variables = [...page.matchAll(/\$\{(\w+)\}/g)].map(([, name = '']) => [name, secret])
   const sections = page.slice(page.indexOf('## Recipes')).split('\n### ').slice(1)
   const recipes = sections.map((section) => {

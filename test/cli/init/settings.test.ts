@@ -60,7 +60,10 @@ describe('rollcall init knows the platform', () => {
     ]) {
       const { files, output } = await init(t, { 'config/runtime.exs': strategy, [file]: '' })
       assert.deepEqual(Object.keys(files), ['rollcall.yaml'])
-      assert.ok(output.includes(`${name} (${file}). To run a controller there, see docs/guides/containers.md`), output)
+      assert.ok(
+        output.includes(`${name} (${file}). To run a controller there, see examples/container-platforms.md`),
+        output,
+      )
     }
   })
 

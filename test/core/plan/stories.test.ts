@@ -1,4 +1,4 @@
 import { testStories } from '../../support/stories.ts'
 import { runStory } from './story.ts'
 
-testStories(new URL('../../../docs/design/stories/', import.meta.url), runStory)
+testStories(new URL('stories/', import.meta.url), runStory)

@@ -11,8 +11,8 @@ import { libclusterFaults } from './scenarios/libcluster.ts'
 import { operator, prices } from './scenarios/operator.ts'
 
 const SEED = 1
-const DOCUMENT = 'docs/design/performance.md'
-const PICTURE = 'docs/design/simulation.svg'
+const DOCUMENT = 'test/lab/sim/README.md'
+const PICTURE = 'test/lab/sim/simulation.svg'
 
 interface Row {
   readonly scenario: Scenario

@@ -1,5 +1,5 @@
 // Real nodes with the Erlang client register at each host of the discovery function, whose health must name each fault.
-// The times are printed, and not asserted: docs/design/performance.md has them.
+// The times are printed, and not asserted: test/lab/bench/README.md has them.
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { describe, it, type TestContext } from 'node:test'
