@@ -7,7 +7,7 @@ const ROOT = join(import.meta.dirname, '..')
 
 const HEAD = `# Exports
 
-Each line is the first sentence of an export's JSDoc. Your editor shows the rest, with options and examples. Deprecated
+Each line is the first sentence of an export's JSDoc. Your editor shows the rest, and describes the types. Deprecated
 exports still work, but are not listed. [Entries and bundlers](../guides/javascript.md#entries-and-bundlers) says where
 each entry runs.
 
@@ -72,10 +72,10 @@ function sectionOf(entry: string, rows: readonly Row[], described: Set<string>):
   const repeated = rows.filter((row) => described.has(lineOf(row))).map(({ name }) => `\`${name}\``)
   for (const row of fresh) described.add(lineOf(row))
   const values = fresh.filter(({ kind }) => kind !== 'type').map(lineOf)
-  const types = fresh.filter(({ kind }) => kind === 'type').map(lineOf)
+  const types = fresh.filter(({ kind }) => kind === 'type').map(({ name }) => `\`${name}\``)
 
   const paragraphs = [`## \`${entry}\`\n`, values.join('')]
-  if (types.length > 0) paragraphs.push('Types:\n', types.join(''))
+  if (types.length > 0) paragraphs.push(`Types: ${types.join(', ')}.\n`)
   if (repeated.length > 0) paragraphs.push(`Also, as above: ${repeated.join(', ')}.\n`)
   return paragraphs.join('\n')
 }

@@ -223,7 +223,8 @@ jobs:
       - name: Add the README, with links that work on Hex
         run: |
           source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME
-          sed "s|](\.\./\.\./|]($source/|g" clients/erlang/README.md >clients/erlang/rollcall/README.md
+          sed -e "s|](\.\./\.\./|]($source/|g" -e "s|](reference|]($source/clients/erlang/reference|g" \
+            clients/erlang/README.md >clients/erlang/rollcall/README.md
       - name: Publish to Hex
         env:
           HEX_API_KEY: ${{ secrets.HEX_API_KEY }}

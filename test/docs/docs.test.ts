@@ -77,7 +77,7 @@ describe('the documents', () => {
 
   test('are all in the index of the README', async () => {
     const [, index = ''] = (await readFile(new URL('README.md', ROOT), 'utf8')).split('## Documentation')
-    const missing = (await documents()).filter(({ path }) => path.includes('docs/') && !index.includes(`(${path})`))
+    const missing = (await documents()).filter(({ path }) => path.startsWith('docs/') && !index.includes(`(${path})`))
     assert.deepEqual(
       missing.map(({ path }) => path),
       [],
@@ -146,27 +146,23 @@ describe('the documents', () => {
     const { url, close } = await serve({ config, log, port: 0, folder: directory })
     t.after(close)
     const client = createClient({ url, topology: 'web' })
-    await client.register({ node: 'app@10.0.0.2', id: 'other' })
-    return { url, client, directory, page: await readFile(new URL('docs/guides/function.md', ROOT), 'utf8') }
+    await client.register({ node: 'app@10.0.0.2', id: 'other', address: { host: '10.0.0.2', port: 3000 } })
+    return { url, client, directory, page: await readFile(new URL('docs/guides/javascript.md', ROOT), 'utf8') }
   }
 
-  test('the example of the client runs, and leaves', async (t) => {
+  test('the example of a JavaScript service gets its peers, has an unknown health, and leaves', async (t) => {
     const { url, client, directory, page } = await serveRegistry(t)
-    const example = blocks(page, 'ts').find((text) => text.includes('createClient')) ?? ''
-    await writeFile(
-      join(directory, 'client.ts'),
-      example.replace("'rollcall/client'", "'../../../clients/typescript/index.ts'"),
-    )
-    process.env['ROLLCALL_URL'] = url
-    t.after(() => delete process.env['ROLLCALL_URL'])
-    const { connect, members } = await import(pathToFileURL(join(directory, 'client.ts')).href)
-    assert.deepEqual(
-      members.map(({ node }: { node: string }) => node),
-      ['app@10.0.0.2', 'job@10.0.0.9'],
-    )
-    assert.deepEqual(connect, [{ node: 'app@10.0.0.2', attempt: 1, reason: 'new' }])
+    const file = join(directory, 'peers.mjs')
+    await writeFile(file, blocks(page, 'js')[0].replace('rollcall/client', '../../../clients/typescript/index.ts'))
+    t.mock.property(process, 'env', { ...process.env, ROLLCALL_URL: url, HOST: '10.0.0.9', PORT: '3000' })
+    const { peers, leave } = await import(pathToFileURL(file).href)
+    const { status, reasons } = await client.health()
+    await leave()
+    assert.deepEqual(peers, [{ host: '10.0.0.2', port: 3000 }])
+    assert.equal(status, 'unknown')
+    assert.ok(reasons.some(({ code }) => code === 'no_report'))
     const listed = (await client.members()).members.map(({ node, status }) => `${node} ${status}`)
-    assert.deepEqual(listed, ['app@10.0.0.2 up', 'job@10.0.0.9 leaving'])
+    assert.deepEqual(listed, ['api-3000@10.0.0.9 leaving', 'app@10.0.0.2 up'])
   })
 
   test('the example of a JavaScript node runs, is called, calls, and ends with SIGTERM', async (t) => {

@@ -8,7 +8,7 @@ const page = await readDocument('docs/reference/exports.md')
 
 function namesIn(entry: string): string[] {
   const section = page.split('\n## ').find((text) => text.startsWith(`\`${entry}\``)) ?? ''
-  return [...section.matchAll(/(?<=^- |^Also.* )`(\w+)/gm)].map(([, name]) => name)
+  return [...section.matchAll(/(?<=^- |^(?:Also|Types).* )`(\w+)/gm)].map(([, name]) => name)
 }
 
 test('docs/reference/exports.md describes the exports as they are', () => {

@@ -86,6 +86,7 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
   }, async (t) => {
     const guide = await readFile(join(root, 'docs/guides/scheduled.md'), 'utf8')
     const [, page = assert.fail('The guide has no such section.')] = guide.split('\n## A cron job per node\n')
+    assert.deepEqual(blocks(await readFile(join(root, 'README.md'), 'utf8'), 'yaml'), [blocks(page, 'yaml')[1]])
     const programs = await mkdtemp(join(directory, 'programs-'))
     const { url, token, check, stop } = await deployFunction(t, page)
     const cluster = await openCluster(t)

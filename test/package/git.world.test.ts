@@ -96,9 +96,9 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
     for (const manager of [NPM_11, NPM_12]) {
       const name = `with the README's commands, on ${manager.name} with ignore-scripts`
       itInFullRun(name, { skip: missingManagers() }, async (t) => {
-        const [commands = ''] = blocks(await readDocument('README.md'), 'sh')
+        const commands = blocks(await readDocument('README.md'), 'sh').find((block) => block.includes('npm pack'))
         const { directory, shell } = await createProject(t, manager)
-        await shell(commands.replace(/git\+(<.*>|\S+)/, address).replace(' && npx wrangler deploy', ''))
+        await shell(commands.replace(/git\+(<.*>|\S+)/, address).replaceAll(/ && npx wrangler \w+/g, ''))
         assert.deepEqual(await readdir(directory), ['package.json', 'rollcall-worker'])
         await checkProject(join(directory, 'rollcall-worker'))
       })

@@ -42,7 +42,7 @@ const WATCHER = `defmodule Shop.Watcher do
 end
 `
 
-async function replaceIn(file: string, pattern: RegExp, text: string): Promise<void> {
+export async function replaceIn(file: string, pattern: RegExp, text: string): Promise<void> {
   const before = await readFile(file, 'utf8')
   assert.match(before, pattern)
   await writeFile(file, before.replace(pattern, text))
@@ -85,9 +85,13 @@ export async function buildImage(t: TestContext, app: string): Promise<string> {
 }
 
 /** Hosts in one network. Each can run one release at a time, and keeps the output of all of them. */
-export async function openHosts(t: TestContext, count: number) {
-  const cluster = await openCluster(t, { hosts: count })
+export async function openHosts(t: TestContext, count: number, family: 4 | 6 = 4) {
+  const cluster = await openCluster(t, { hosts: count, family })
   return await Promise.all(Array.from({ length: count }, (_, index) => openHost(t, cluster, index + 1)))
+}
+
+function variablesFor(url: string, token: string): string[] {
+  return [`ROLLCALL_URL=${url}`, `ROLLCALL_TOKEN=${token}`, 'RELEASE_COOKIE=of-this-test']
 }
 
 async function openHost(t: TestContext, cluster: TestCluster, number: number) {
@@ -106,7 +110,10 @@ async function openHost(t: TestContext, cluster: TestCluster, number: number) {
   t.after(() => stop('SIGKILL'))
   return {
     node: `shop@${host.address}`,
+    address: host.address,
     stop,
+    /** Runs a script in the directory of the running release, with its variables. */
+    exec: (script: string) => shell(script, current.root, current.prefix),
     output: () => output,
     /** The nodes that the running release is connected to. Undefined until it has started. */
     peers: () =>
@@ -118,14 +125,14 @@ async function openHost(t: TestContext, cluster: TestCluster, number: number) {
     /** The peers that the releases on this host have lost, while they were not stopping themselves. */
     lost: () => output.replaceAll(/^stop$.*?^start$/gms, '').match(/(?<=^nodedown ).*/gm) ?? [],
 
-    async start(command: string, { url, token }: { url: string; token: string }): Promise<void> {
+    async start(command: string, { url, token = '', variables = variablesFor(url, token) }): Promise<void> {
       const port = Number(new URL(url).port)
       if (!ports.has(port)) await lendPort(t, host, port)
       ports.add(port)
-      const variables = [`ROLLCALL_URL=${url}`, `ROLLCALL_TOKEN=${token}`, 'RELEASE_COOKIE=of-this-test']
-      const child = spawn('env', [...variables, 'ERL_FLAGS=+S 1 +sbwt none', ...host.enter, command, 'start'])
+      const prefix = [...variables, 'ERL_FLAGS=+S 1 +sbwt none', ...host.enter]
+      const child = spawn('env', [...prefix, command, 'start'])
       output += '\nstart\n'
-      current = { child, exited: once(child, 'close'), from: output.length }
+      current = { child, prefix, root: join(command, '../..'), exited: once(child, 'close'), from: output.length }
       for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk))
     },
   }

@@ -1,17 +1,22 @@
-// The README's config is a controller's. The README also names the commands of a discovery function, which needs more.
+// A user who has a controller's config tries the commands of a discovery function, which needs more.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { parse } from 'yaml'
-import { parseConfig } from '../../core/config/config.ts'
-import { lambdaFiles } from '../../cli/init/lambda.ts'
-import { openProject } from '../../cli/init/project/project-files.ts'
-import { workerFiles } from '../../cli/init/worker.ts'
-import { serve } from '../../functions/node.ts'
-import { ARCHIVE } from '../cli/init/projects.ts'
-import { blocks, readDocument } from '../support/documents.ts'
-import { createFakeLog } from '../support/fakes.ts'
+import { parseConfig } from '../../../core/config/config.ts'
+import { lambdaFiles } from '../../../cli/init/lambda.ts'
+import { openProject } from '../../../cli/init/project/project-files.ts'
+import { workerFiles } from '../../../cli/init/worker.ts'
+import { serve } from '../../../functions/node.ts'
+import { ARCHIVE } from './projects.ts'
+import { createFakeLog } from '../../support/fakes.ts'
 
-const [CONFIG = ''] = blocks(await readDocument('README.md'), 'yaml')
+const CONFIG = `distribution:
+  beam: { mode: controller, cookie: "\${RELEASE_COOKIE}" }
+topologies:
+  web:
+    sources:
+      - dns: { query: app.internal }
+`
 const WITH_BASENAME = CONFIG.replace('{ query:', '{ basename: app, query:')
 const WITH_BOTH = `${WITH_BASENAME}auth:\n  - { name: agents, sha256: ${'a1'.repeat(32)} }\n`
 const origin = { file: 'rollcall.yaml', env: { RELEASE_COOKIE: 'a-cookie' } }
@@ -25,7 +30,7 @@ function startServer(text: string) {
   return serve({ config: parseConfig(parse(text), origin), log: createFakeLog(), port: 0 })
 }
 
-describe("with the README's config", () => {
+describe("with a controller's config", () => {
   it('serve says in one line what to add, and then starts', async () => {
     await assert.rejects(startServer(CONFIG), { code: 'config', message: /^.*source dns.*basename: app.*$/ })
     // No request arrives, so the function makes no lookup.
