@@ -40,6 +40,9 @@ interface ClientSettings {
 
 const POSITION = 'before every child that needs the cluster'
 const NO_REGISTRY = 'Without a registry source, the status is often unknown on this host: docs/guides/health.md#limits.'
+const NO_PROJECT =
+  'No BEAM project was found here, so the steps are for Elixir. For Erlang and Gleam, see clients/erlang/README.md. ' +
+  'For JavaScript, see docs/guides/javascript.md.'
 const STEPS = { elixir: elixirSteps, erlang: erlangSteps, gleam: gleamSteps }
 
 /** The files and the edits that connect the nodes of the function's first topology. */
@@ -55,7 +58,7 @@ export function clientSteps({ directory, served, project, release }: ClientConte
   }
   const { language, clusterings } = project
   const remarks = [
-    language === undefined && 'No project was found here. For Erlang and Gleam, see clients/erlang/README.md.',
+    language === undefined && NO_PROJECT,
     others.length > 0 && `These lines are for the topology ${settings.topology}. Each node joins one topology.`,
     clusterings.length > 0 && 'Remove the old clustering library once the nodes connect: docs/guides/migrating.md.',
     !settings.registers && NO_REGISTRY,

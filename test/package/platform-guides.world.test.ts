@@ -31,7 +31,8 @@ async function blockOf(guide: string, words: string, language = 'sh'): Promise<s
 async function followReadme(t: TestContext) {
   const readme = await readDocument('README.md')
   const app = await createApp(t)
-  const printed = await shell(`${installed.directory}/node_modules/.bin/${/rollcall init worker.*/.exec(readme)}`, app)
+  const [init] = /rollcall init worker.*/.exec(readme)
+  const printed = await shell(`${installed.directory}/node_modules/.bin/${init}`, app)
   await replaceIn(join(app, 'mix.exs'), /# \{:dep_from_hexpm.*/, /\{:rollcall, path.*?\}/.exec(readme)[0])
   await replaceIn(join(app, 'lib/shop/application.ex'), /# \{Shop.Worker.*/, blocks(readme, 'elixir')[0])
   await appendFile(join(app, 'rel/env.sh.eex'), linesBelow(printed, 'In rel/env.sh.eex').join('\n'))
@@ -98,7 +99,7 @@ async function runOnKubernetes(t: TestContext, { release, deploy }): Promise<voi
   await until('the probe to pass', async () => (await pods[1].exec(probe)) === '')
   await assertListsPeer('kubernetes', pods)
 
-  await shell(await blockOf('kubernetes', 'patch secret'), directory, [...admin, 'ROLLCALL_TOKEN=-unknown'])
+  await shell(await blockOf('kubernetes', 'patch secret'), directory, [...admin, 'NEW_TOKEN=-unknown'])
   await startPod(late)
   const askNode = await blockOf('troubleshooting', 'rollcall.status')
   await until('the refused token', async () => /unauthenticated/.test(await late.exec(askNode)), { hint: late.output })
