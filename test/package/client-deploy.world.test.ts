@@ -12,7 +12,7 @@ import { missingLambda } from '../peers/aws/lambda.ts'
 import { CLIENT_APP, printed, stateOf } from '../peers/elixir/client-app.ts'
 import { type BuiltRelease, buildRelease, ELIXIR_OTP, type RunningRelease } from '../peers/elixir/releases.ts'
 import { PATIENT_S } from '../peers/erlang/boot/boot-lab.ts'
-import { startEpmd } from '../peers/erlang/erlang.ts'
+import { openCluster } from '../support/cluster.ts'
 import { freePort } from '../support/free-ports.ts'
 import { isFullMesh, nodesIn } from '../support/full-mesh.ts'
 import { missingReleases } from '../support/otp.ts'
@@ -169,11 +169,12 @@ function assertEvents(cluster: Cluster, expected: { singletons: number; lost: re
 }
 
 async function openReleases(t: TestContext, release: BuiltRelease, { url, token }: Deployed) {
-  const epmd = await startEpmd({ address: '127.0.0.1' })
+  const cluster = await openCluster(t)
+  const epmd = await cluster.epmd()
   const all: RunningRelease[] = []
   const running: RunningRelease[] = []
   const linesTaken = new Map<string, number>()
-  t.after(() => Promise.all([epmd.stop(), ...all.map((each) => each.kill())]))
+  t.after(() => Promise.all(all.map((each) => each.kill())))
   const env = {
     ROLLCALL_URL: url,
     ROLLCALL_TOKEN: token,

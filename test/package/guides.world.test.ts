@@ -5,13 +5,13 @@ import { appendFile, mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promise
 import { dirname, join } from 'node:path'
 import { after, describe, it, type TestContext } from 'node:test'
 import { serveAws } from '../support/aws-server.ts'
+import { openCluster } from '../support/cluster.ts'
 import { blocks } from '../support/documents.ts'
 import { PATIENT_S } from '../peers/erlang/boot/boot-lab.ts'
 import { lendPort } from '../peers/kubernetes/pod.ts'
-import { startEpmd } from '../peers/erlang/erlang.ts'
 import { startNamed } from '../peers/dns/named.ts'
 import { nodesIn, untilFullMesh } from '../support/full-mesh.ts'
-import { createNetwork, type Host, missingNamespaces, withResolvConf } from '../support/namespaces.ts'
+import { type Host, missingNamespaces, withResolvConf } from '../support/namespaces.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { HANG_MS, until } from '../support/until.ts'
 import { itFollowsCronGuide } from './cron-guide.ts'
@@ -47,8 +47,7 @@ async function buildRelease(name: string, page?: string, vmArgs = ''): Promise<s
 
 /** Three machines that DNS lists as `<name>.internal`, and a fourth one for the controller, `<name>-rollcall.mesh.internal`. Each has its own host name. */
 async function startMachines(t: TestContext, { cwd, name, family }: { cwd: string; name: string; family: 4 | 6 }) {
-  const network = createNetwork(4, family)
-  t.after(() => network.remove())
+  const { network, epmd } = await openCluster(t, { hosts: 4, family })
   const [own = assert.fail(), ...hosts] = network.hosts
   const type = family === 4 ? 'A' : 'AAAA'
   const records = [
@@ -60,10 +59,7 @@ async function startMachines(t: TestContext, { cwd, name, family }: { cwd: strin
   const named = await startNamed({ zones: { internal: records }, host: own, port: 53 })
   t.after(() => named.stop())
   await writeFile(join(cwd, 'resolv.conf'), `search internal\nnameserver ${own.address}\n`)
-  for (const { enter } of hosts) {
-    const epmd = await startEpmd({ port: 4369, enter })
-    t.after(() => epmd.stop())
-  }
+  await Promise.all([2, 3, 4].map(epmd))
 
   function on(host: Host, line: string): string[] {
     const script = `hostname machine${network.hosts.indexOf(host)} && exec env ${COOKIE} ${line}`

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { namingScript, withHostname, workerNotes } from '../../cli/init/machines.ts'
 import { PHOENIX } from '../../cli/init/projects.ts'
-import { createNetwork, missingNamespaces } from '../../support/namespaces.ts'
+import { openCluster } from '../../support/cluster.ts'
+import { missingNamespaces } from '../../support/namespaces.ts'
 import { missingReleases } from '../../support/otp.ts'
 import { until } from '../../support/until.ts'
-import { startEpmd } from '../erlang/erlang.ts'
 import { buildRelease, ELIXIR_OTP, type ReleaseOptions } from './releases.ts'
 
 const APP = `
@@ -24,12 +24,11 @@ for (const family of [4, 6] as const) {
     timeout: 300_000,
   }, async (t) => {
     const release = await buildRelease(APP, [], { envScript: namingScript(await workerNotes(t, PHOENIX)) })
-    const network = createNetwork(2, family)
-    t.after(() => release.remove().finally(() => network.remove()))
+    t.after(() => release.remove())
+    const { network, epmd } = await openCluster(t, { hosts: 2, family })
     const machines = await Promise.all(
-      network.hosts.map(async ({ enter }): Promise<ReleaseOptions> => {
-        const epmd = await startEpmd({ port: 4369, enter })
-        t.after(() => epmd.stop())
+      network.hosts.map(async ({ enter }, index): Promise<ReleaseOptions> => {
+        await epmd(index + 1)
         const options = { node: '', cookie: 'of-this-test', enter: [...enter, ...(await withHostname(t))] }
         const { lines } = release.run(options)
         await until('the app to start', () => lines.includes('started'), { hint: () => lines.join('\n') })

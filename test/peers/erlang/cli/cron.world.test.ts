@@ -9,9 +9,9 @@ import { createClient } from '../../../../clients/typescript/client.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
+import { openCluster } from '../../../support/cluster.ts'
 import { serveLoopback } from '../../../support/loopback.ts'
 import { createMemoryLog } from '../../../support/scripted.ts'
-import { startElixir, startEpmd } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 
@@ -36,13 +36,12 @@ describe('infra/cron/cron.sh', {
   /** Starts the nodes. Each has a directory with its release and the script. */
   async function startNodes(t: TestContext, url: string, variables = {}, names = NODES) {
     const script = await readFile(new URL('../../../../infra/cron/cron.sh', import.meta.url), 'utf8')
-    const epmd = await startEpmd()
-    t.after(() => epmd.stop())
+    const cluster = await openCluster(t)
+    const epmd = await cluster.epmd()
     return await Promise.all(
       names.map(async (name) => {
-        const start = () => startElixir({ name, cookie: COOKIE, epmdPort: epmd.port })
+        const start = () => cluster.boot(name, { isElixir: true, client: 'none', cookie: COOKIE })
         let peer = await start()
-        t.after(() => peer.kill())
         const directory = await temporaryDirectory({ 'cron.sh': script })
         t.after(() => directory.remove())
         const { path } = directory
