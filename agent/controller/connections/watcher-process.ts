@@ -72,7 +72,8 @@ const SYNC_GLOBAL = `fun(Target, Creation, Members, Required) ->
       case Wanted -- After of [] -> Names; _ -> Sync(After) end
     end,
     Peers = Sync(Connections()),
-    Required =/= [] andalso Required -- Peers =:= [] andalso Call(persistent_term, put, [rollcall_joined, true], infinity),
+    HasAll = lists:all(fun(Node) -> lists:member(Node, Peers) end, Required),
+    Required =/= [] andalso HasAll andalso Call(persistent_term, put, [rollcall_joined, true], infinity),
     Peers
   end`
 

@@ -50,12 +50,15 @@ suite('Elixir releases that call the controllers at boot', { skip, timeout: 3_00
   for (const size of sizes) {
     test(`have one leader and one Mnesia after each cold start of ${size}, and after each join`, async (t) => {
       const { lab, numbers, run } = await setUp(t, size + joins)
-      await lab.control()
+      const controller = await lab.control()
       let all: RunningRelease[] = []
       for (let round = 0; round < coldStarts; round++) {
         await killAll(all)
         all = numbers.slice(0, size).map((number) => run(number))
-        await assertOneLeader(all)
+        await assertOneLeader(all).catch((cause) => {
+          const failed = controller.events().filter(({ type }) => type === 'boot_failed' || type === 'boot_refused')
+          throw new Error(`Cold start ${round + 1} failed. The controller logged ${JSON.stringify(failed)}`, { cause })
+        })
       }
       for (const number of numbers.slice(size)) {
         const added = run(number)
