@@ -2,7 +2,7 @@
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { PlanEvent } from '../../core/plan/types.ts'
 
-/** An event, as listeners and the log receive it. `type` is stable across versions. agent/docs/monitoring.md lists all types. */
+/** An event, as listeners and the log receive it. `type` is stable across versions. */
 export type AgentEvent =
   | (PlanEvent & { reason?: undefined })
   | {

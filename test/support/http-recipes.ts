@@ -28,8 +28,8 @@ const azure = 'management.azure.com/subscriptions/SUBSCRIPTION/resourceGroups/GR
 const gce = 'compute.googleapis.com/compute/v1/projects/my-project/aggregated/instances?filter=labels.mesh%3Dweb'
 
 /**
- * Answers in the form that each vendor documents, with the fields that matter here, by the heading of the recipe in examples/json-apis.md. The pages
- * of the vendors are those of December 2026.
+ * Answers in the form that each vendor documents, with the fields that matter here, by the heading of the recipe in
+ * examples/json-apis.md. The pages of the vendors are those of December 2026.
  */
 const RECIPES: Readonly<Record<string, Recipe>> = {
   // https://docs.hetzner.cloud/reference/cloud#tag/servers/list_servers
