@@ -233,7 +233,9 @@ describe('the install step of a Dockerfile gives the command, without git', { sk
   })
 
   itInFullRun('from the guides', async () => {
-    const dockerfiles = (await documents()).flatMap(({ text }) => blocks(text, 'dockerfile'))
+    const snippets = (await documents()).flatMap(({ text }) => blocks(text, 'dockerfile'))
+    // The others are for an app's image, which has only the Erlang client.
+    const dockerfiles = snippets.filter((snippet) => snippet.includes('npm install'))
     assert.ok(dockerfiles.length > 0)
     const context = await mkdtemp(join(directory, 'context-'))
     await cp(tarball, join(context, `rollcall-${manifest.version}.tgz`))
