@@ -28,6 +28,18 @@ export interface StoreContractOptions {
   skip?: string | false
 }
 
+/** Gives the refusal of a full registry such a long `Retry-After` that a client rejects at once, and does not sleep. */
+function withoutRetryWhenFull(serve: typeof fetch): typeof fetch {
+  return async (url, init) => {
+    const response = await serve(url, init)
+    if (response.status !== 503) return response
+    const body = await response.text()
+    const headers = new Headers(response.headers)
+    if (body.includes('"registry_full"')) headers.set('Retry-After', '600')
+    return new Response(body, { status: response.status, headers })
+  }
+}
+
 /** The behaviour of a store. Every store must pass these tests with its real backend. */
 export function describeStore(options: StoreContractOptions): void {
   const { name, start, survives, maxMembers = MANY_MEMBERS, skip = false } = options
@@ -248,7 +260,7 @@ export function describeStore(options: StoreContractOptions): void {
         // On a busy machine the program behind the store may take longer than the function waits.
         const patience = { timeoutMs: 60_000, retries: 20 }
         const clientOf = (fetch: typeof globalThis.fetch) => createClient({ url: URL, topology, fetch, ...patience })
-        const registering = clientOf(host.serve(topology))
+        const registering = clientOf(withoutRetryWhenFull(host.serve(topology)))
         /** Registers nodes until one is refused. Returns the number of registered ones. */
         async function fill(limit: number, registrationOf: (index: number) => Registration): Promise<number> {
           let taken = 0

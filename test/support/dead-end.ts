@@ -22,13 +22,14 @@ beforeEach((context) => {
 
 const checks = setInterval(() => {
   const others = process.getActiveResourcesInfo().filter((name) => !IDLE.has(name))
-  // The runner has a timer of its own.
+  // One timer may be the runner's. So a test that sleeps for seconds can be ended too.
   const isOver = others.length <= 1 && others.every((name) => name === 'Timeout')
   const { user, system } = process.cpuUsage(cpu)
   cpu = process.cpuUsage()
   idle = isOver && user + system < IDLE_CPU_MICROS ? idle + 1 : 0
   if (idle < MOST_IDLE) return
   process.stderr.write(`Error: expected the end of a test, got nothing that could still happen in: ${test}\n`)
+  if (others.length === 1) process.stderr.write('One timer is left. If the test sleeps on it, give it a fake clock.\n')
   process.exit(1)
 }, CHECK_MS)
 // The runner of Node 22 has no such timer, and would cancel a test that waits for a timer without `ref`. There this one takes its place.
