@@ -30,7 +30,8 @@ test('the cache repeats one response, and counts its TTL down', { skip: missingP
       fetch,
       exchange,
     })
-  const first = await look()
+  // Lookups that miss the cache together must count as one response.
+  const [first] = await Promise.all([look(), look(), look(), look()])
   assert.equal(first.members?.length, 8)
   await until('less of the TTL', async () => ((await look()).holdsMs ?? Infinity) < (first.holdsMs ?? 0))
   assert.deepEqual((await look()).members, first.members)

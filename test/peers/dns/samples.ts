@@ -3,13 +3,13 @@ import { once } from 'node:events'
 import { AUTHORITATIVE_ANSWER, decode, encode } from 'dns-packet'
 import { MAX_DNS_HOSTS } from '../../../core/sources/dns.ts'
 
-/** An authoritative DNS server that answers with at most eight of its addresses. Like Route 53, it draws them again for each query. */
+/** An authoritative DNS server behind a cache. Like Route 53, it draws at most eight addresses for each refill. */
 export interface Samples {
   readonly address: string
   readonly port: number
   /** Sets the addresses to draw from. */
   serve(addresses: readonly string[]): void
-  /** All its responses so far. */
+  /** Its responses so far, one for each refill of the cache. */
   readonly answers: readonly (readonly string[])[]
   stop(): Promise<void>
 }
@@ -26,12 +26,22 @@ export interface SamplesOptions {
 export async function startSamples({ name, ttlMs, next }: SamplesOptions): Promise<Samples> {
   let served: readonly string[] = []
   const answers: string[][] = []
+  let drawnAt = -Infinity
+
+  // Unlike a resolver, dnsdist forwards each query that arrives while it refills its cache. They share one response.
+  function currentAnswer(): string[] {
+    if (performance.now() - drawnAt >= ttlMs / 2) {
+      drawnAt = performance.now()
+      answers.push(draw(served, next))
+    }
+    return answers.at(-1)
+  }
+
   const socket = createSocket('udp4', (bytes, { address, port }) => {
     const { id, questions = [] } = decode(bytes)
     // A cache also queries other names, to check that the server runs.
     const isAsked = questions[0]?.name === name
-    const drawn = isAsked ? draw(served, next) : []
-    if (isAsked) answers.push(drawn)
+    const drawn = isAsked ? currentAnswer() : []
     const records = drawn.map((data) => ({ type: 'A' as const, name, ttl: ttlMs / 1_000, data }))
     const response = encode({ type: 'response', id, flags: AUTHORITATIVE_ANSWER, questions, answers: records })
     socket.send(response, port, address)
