@@ -3,13 +3,13 @@ import { once } from 'node:events'
 import { AUTHORITATIVE_ANSWER, decode, encode } from 'dns-packet'
 import { MAX_DNS_HOSTS } from '../../../core/sources/dns.ts'
 
-/** An authoritative DNS server behind a cache. Like Route 53, it draws at most eight addresses for each refill. */
+/** An authoritative DNS server. Like Route 53, it answers with a random sample of at most eight addresses. */
 export interface Samples {
   readonly address: string
   readonly port: number
   /** Sets the addresses to draw from. */
   serve(addresses: readonly string[]): void
-  /** Its responses so far, one for each refill of the cache. */
+  /** Its samples so far. Queries within half a TTL share one, so with a TTL of 0 each query has its own. */
   readonly answers: readonly (readonly string[])[]
   stop(): Promise<void>
 }
