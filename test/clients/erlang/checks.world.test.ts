@@ -4,13 +4,17 @@ import { spawnSync } from 'node:child_process'
 import { globSync, readdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { type CompiledClient, compile, compileClient, SOURCES } from '../../peers/erlang/client/erlang-client.ts'
+import {
+  type CompiledClient,
+  compile,
+  compileClient,
+  missingClient,
+  SOURCES,
+  sourcesOf,
+} from '../../peers/erlang/client/erlang-client.ts'
 import { environmentOf, missingReleases, pltOf, releases } from '../../support/otp.ts'
 
 const TESTS = globSync(join(import.meta.dirname, '*_tests.erl'))
-// The modules of 0.4.0 were written without Dialyzer and erlfmt.
-const EXEMPT = readdirSync(SOURCES['0.4.0'])
-const CHECKED = globSync(join(SOURCES.current, '*.erl')).filter((file) => !EXEMPT.includes(basename(file)))
 // The release from .ci/otp has Dialyzer, for which Debian needs further packages.
 const DIALYZER_OTP = '29'
 
@@ -39,14 +43,16 @@ for (const otp of releases) {
     })
 
     if (otp === DIALYZER_OTP) {
-      it('passes Dialyzer', () => {
+      it('passes Dialyzer', { skip: missingClient('0.4.0') }, async () => {
+        // The modules of 0.4.0 were written without Dialyzer.
+        const exempt = readdirSync(await sourcesOf('0.4.0'))
         // xref finds the unknown functions, so the PLT needs only the applications that these modules call most.
         const warnings = `Plt = "${pltOf(otp)}",
           ok = filelib:ensure_dir(Plt),
           element(1, dialyzer:plt_info(Plt)) =:= ok orelse
             dialyzer:run([{analysis_type, plt_build}, {apps, [erts, kernel, stdlib]}, {output_plt, Plt}]),
           All = dialyzer:run([{init_plt, Plt}, {files, ["${client.directory}"]}, {warnings, [no_unknown]}]),
-          IsChecked = fun({_, {File, _}, _}) -> not lists:member(filename:basename(File), ${JSON.stringify(EXEMPT)}) end,
+          IsChecked = fun({_, {File, _}, _}) -> not lists:member(filename:basename(File), ${JSON.stringify(exempt)}) end,
           [dialyzer:format_warning(Warning) || Warning <- All, IsChecked(Warning)]`
         assertPasses(otp, client, warnings)
       })
@@ -62,8 +68,10 @@ for (const otp of releases) {
 // Neither Debian nor conda-forge has erlfmt, so .ci/run cannot install it, and PEERS=required does not demand it.
 const missingErlfmt = spawnSync('erlfmt', ['--help']).error !== undefined && 'needs erlfmt: see test/README.md'
 
-it('the Erlang client is formatted with erlfmt', { skip: missingErlfmt }, () => {
-  const args = ['--check', '--print-width', '120', ...CHECKED, ...TESTS]
+it('the Erlang client is formatted with erlfmt', { skip: missingErlfmt || missingClient('0.4.0') }, async () => {
+  const exempt = readdirSync(await sourcesOf('0.4.0'))
+  const checked = globSync(join(SOURCES.current, '*.erl')).filter((file) => !exempt.includes(basename(file)))
+  const args = ['--check', '--print-width', '120', ...checked, ...TESTS]
   const { status, stdout, stderr } = spawnSync('erlfmt', args, { encoding: 'utf8' })
   assert.equal(status, 0, stdout + stderr)
 })

@@ -2,12 +2,14 @@
 import { existsSync } from 'node:fs'
 import { mkdtemp, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { compile } from '../../peers/erlang/client/erlang-client.ts'
+import { compile, missingClient, sourcesOf } from '../../peers/erlang/client/erlang-client.ts'
 import { createCluster, LOOPBACK } from '../../support/cluster.ts'
 import { defaultRelease } from '../../support/otp.ts'
+import { missingPrograms } from '../../support/programs.ts'
 import { makeRelease } from './erlang-client.ts'
 
 const CLI = 'dist/agent/cli.js'
+const RELEASED = '0.4.0'
 // All nodes share this machine, so a scheduler that busy-waits takes CPU time from the others.
 const SHARED_MACHINE = '+S 1 +sbwt none +sbwtdcpu none +sbwtdio none'.split(' ')
 
@@ -40,16 +42,21 @@ export async function withServe<Result>(
   }
 }
 
+/** Whether to skip a benchmark that calls {@link buildClients}: `false`, or the reason. */
+export function missingClients(): string | false {
+  return missingPrograms('erl') || missingClient(RELEASED)
+}
+
 /** The flags with which `erl` boots a release that has the checkout's client, or the released one. */
 export async function buildClients({ root, directory }: Place): Promise<{ current: string[]; released: string[] }> {
   async function build(sources: string): Promise<string[]> {
     const output = await mkdtemp(join(directory, 'client-'))
-    const names = (await readdir(join(root, sources))).filter((name) => name.endsWith('.erl'))
-    await compile(defaultRelease, output, ...names.map((name) => join(root, sources, name)))
+    const names = (await readdir(sources)).filter((name) => name.endsWith('.erl'))
+    await compile(defaultRelease, output, ...names.map((name) => join(sources, name)))
     return [...SHARED_MACHINE, ...(await makeRelease(output))]
   }
   return {
-    current: await build('clients/erlang/rollcall/src'),
-    released: await build('test/released/0.4.0-220421c/erlang'),
+    current: await build(join(root, 'clients/erlang/rollcall/src')),
+    released: await build(await sourcesOf(RELEASED)),
   }
 }

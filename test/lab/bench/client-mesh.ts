@@ -4,9 +4,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { createClient } from '../../../clients/typescript/client.ts'
 import type { Peer } from '../../peers/erlang/erlang.ts'
 import { untilFullMesh } from '../../support/full-mesh.ts'
-import { missingPrograms } from '../../support/programs.ts'
 import { HANG_MS, soon, until } from '../../support/until.ts'
-import { buildClients, missingBuild, type Place, REGISTRY, withServe } from './client-lab.ts'
+import { buildClients, missingBuild, missingClients, type Place, REGISTRY, withServe } from './client-lab.ts'
 import { clientStart, untilConnected, withNodes } from './erlang-nodes.ts'
 import { type Figure, median, type Skipped, timeFigure } from './figure.ts'
 
@@ -38,7 +37,7 @@ interface Round {
 
 /** Measures a cold start, and a merge of two halves. The two clients take turns, so a busy machine slows both. */
 export async function clientMeshFigures(place: Place): Promise<(Figure | Skipped)[]> {
-  const missing = missingPrograms('erl') || missingBuild(place)
+  const missing = missingClients() || missingBuild(place)
   if (missing !== false) return [{ name: NAME, skipped: missing }]
   const { current, released } = await buildClients(place)
   const subjects: Round[] = []

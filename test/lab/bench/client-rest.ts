@@ -3,8 +3,7 @@
 // is compared with that of nodes that poll DNS.
 import { setTimeout as delay } from 'node:timers/promises'
 import { untilFullMesh } from '../../support/full-mesh.ts'
-import { missingPrograms } from '../../support/programs.ts'
-import { buildClients, missingBuild, type Place, REGISTRY, withServe } from './client-lab.ts'
+import { buildClients, missingBuild, missingClients, type Place, REGISTRY, withServe } from './client-lab.ts'
 import { buildClientRelease, type Cluster, missingForReleases, withReleases } from './client-releases.ts'
 import { clientStart, NODES, withNodes } from './erlang-nodes.ts'
 import { type Figure, formatMs, type Skipped } from './figure.ts'
@@ -21,7 +20,7 @@ type Source = 'static' | 'registry'
 
 /** Counts the requests of clients that register, and of clients that a source lists. */
 export async function clientRestFigures(place: Place): Promise<(Figure | Skipped)[]> {
-  const missing = missingPrograms('erl') || missingBuild(place)
+  const missing = missingClients() || missingBuild(place)
   if (missing !== false) return [{ name: NAME, skipped: missing }]
   const { current, released } = await buildClients(place)
 

@@ -1,8 +1,8 @@
-// Records what a release accepts, by running its own code and reading its own types, and copies its Erlang client:
+// Records what a release accepts, by running its own code and reading its own types:
 //   node test/released/accepted/record.ts VERSION-COMMIT [CHECKOUT]
 // CHECKOUT is a directory with that release and its dependencies, by default this one. The release needs its
 // `surface/` first. It becomes the newest, and the previous release is reduced to its difference from it.
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { groupOptions, keepDifference } from '../difference.ts'
 import { appendRelease, listReleases, newReleaseDirectory } from '../release-directory.ts'
@@ -36,9 +36,6 @@ mkdirSync(join(directory, 'accepted'), { recursive: true })
 writeFileSync(join(directory, 'accepted/shapes.txt'), `${types.shapes().join('\n')}\n`)
 writeFileSync(join(directory, 'accepted/values.json'), `${JSON.stringify(accepted)}\n`)
 types.close()
-
-// Deployed nodes keep this client, so tests run it against later functions and beside later clients.
-cpSync(join(root, 'clients/erlang/rollcall/src'), join(directory, 'erlang'), { recursive: true })
 
 const previous = listReleases().at(-1)
 appendRelease(release)

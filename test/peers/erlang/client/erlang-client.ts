@@ -6,15 +6,14 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { COMMITS, missingCommit, unpackTree } from '../../../support/released-source.ts'
 import { buildOnce } from '../../../support/shared-build.ts'
 import { NODEDOWNS, type Peer } from '../erlang.ts'
 import { environmentOf } from '../../../support/otp.ts'
 
-/** The directory of each version's modules. */
+/** The directory of today's modules. {@link sourcesOf} also has the released ones. */
 export const SOURCES = {
   current: fileURLToPath(new URL('../../../../clients/erlang/rollcall/src/', import.meta.url)),
-  '0.4.0': fileURLToPath(new URL('../../../released/0.4.0-220421c/erlang/', import.meta.url)),
-  '0.3.0': fileURLToPath(new URL('../../../released/0.3.0-9a30122/erlang/', import.meta.url)),
 }
 
 /** Stops `net_kernel` at its next dial, until it gets `continue`. */
@@ -24,7 +23,7 @@ export const HOLD_NEXT_DIAL = `sys:install(net_kernel, {fun
 end, none})`
 
 /** Today's client, or a released one. */
-export type ClientVersion = keyof typeof SOURCES
+export type ClientVersion = 'current' | keyof typeof COMMITS
 
 /** The client for Erlang, compiled into `directory`. `flags` make its modules known to `erl`. */
 export interface CompiledClient {
@@ -33,10 +32,24 @@ export interface CompiledClient {
   readonly remove: () => Promise<void>
 }
 
+/** Whether to skip a test that needs this client, as {@link missingCommit}. */
+export function missingClient(version: ClientVersion): string | false {
+  return version !== 'current' && missingCommit(COMMITS[version])
+}
+
+/** The directory of a client's sources. Those of a release come from git. */
+export async function sourcesOf(version: ClientVersion): Promise<string> {
+  if (version === 'current') return SOURCES.current
+  return await buildOnce(`client-${version}-sources`, async (directory) => {
+    unpackTree(`${COMMITS[version]}:clients/erlang/rollcall/src`, directory)
+    return directory
+  })
+}
+
 /** The directory of the client's modules, compiled by an OTP release. All tests of a run share it. */
 export function sharedClient(otp: string, version: ClientVersion = 'current'): Promise<string> {
   return buildOnce(`client-${version}-otp-${otp}`, async (directory) => {
-    await compile(otp, directory, ...globSync(join(SOURCES[version], '*.erl')))
+    await compile(otp, directory, ...globSync(join(await sourcesOf(version), '*.erl')))
     return directory
   })
 }

@@ -9,7 +9,7 @@ import { serveLoopback } from '../../../support/loopback.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import { eventOf } from '../../aws/lambda.ts'
-import { startClient } from './erlang-client.ts'
+import { missingClient, startClient } from './erlang-client.ts'
 
 type Handler = Awaited<ReturnType<typeof createHandler>>
 
@@ -77,7 +77,10 @@ for (const otp of releases) {
       ['current', 200, 60],
       ['0.3.0', 400, 20],
     ] as const) {
-      it(`the ${client} client connects a new member after it has begun to compress its requests`, async (t) => {
+      const skip = missingClient(client)
+      it(`the ${client} client connects a new member after it has begun to compress its requests`, {
+        skip,
+      }, async (t) => {
         const [a, b] = await startNodes(t, otp, client)
         const stopped = Array.from({ length }, (_, index) => `stopped${index}@127.0.0.1`)
         const lambda = await serveLambda(t, configOf({ static: { nodes: [A, ...stopped] } }))
@@ -94,7 +97,7 @@ for (const otp of releases) {
 
 // httpc has changed how it repeats a 503, so this also runs on a release between the oldest and the newest.
 for (const otp of new Set([...releases, process.env.OTP ?? '27'])) {
-  const options = { skip: missingReleases([otp]) }
+  const options = { skip: missingReleases([otp]) || missingClient('0.3.0') }
   it(`the released client shows a 503 after one request, and recovers, on OTP ${otp}`, options, async (t) => {
     const [a, b] = await startNodes(t, otp, '0.3.0')
     const config = configOf({ static: { nodes: [A, B] } })

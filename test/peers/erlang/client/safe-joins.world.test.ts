@@ -4,10 +4,10 @@ import { describe, it } from 'node:test'
 import { COOKIE } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
-import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
+import { unpackReleased } from '../../../support/released-source.ts'
 import { until } from '../../../support/until.ts'
 import { filterPackets, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
-import { HOLD_NEXT_DIAL, lossesOf } from './erlang-client.ts'
+import { HOLD_NEXT_DIAL, lossesOf, missingClient } from './erlang-client.ts'
 
 const MIXES = [
   { client: '0.3.0' },
@@ -119,7 +119,7 @@ for (const otp of joinReleases) {
     })
 
     for (const { client, commit } of MIXES) {
-      const skip = commit !== undefined && missingCommit(commit)
+      const skip = missingClient(client)
       it(`the client of ${client} through ${commit ? 'its own' : "today's"} function`, { skip }, async (t) => {
         const lab = await openLab(t, otp, commit ? { cli: await unpackReleased(t, commit) } : {})
         const peers = await lab.cluster([1, 2], { client })
