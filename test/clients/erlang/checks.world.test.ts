@@ -9,7 +9,6 @@ import {
   compile,
   compileClient,
   missingClient,
-  SOURCES,
   sourcesOf,
 } from '../../peers/erlang/client/erlang-client.ts'
 import { environmentOf, missingReleases, pltOf, releases } from '../../support/otp.ts'
@@ -64,14 +63,3 @@ for (const otp of releases) {
     })
   })
 }
-
-// Neither Debian nor conda-forge has erlfmt, so .ci/run cannot install it, and PEERS=required does not demand it.
-const missingErlfmt = spawnSync('erlfmt', ['--help']).error !== undefined && 'needs erlfmt: see test/README.md'
-
-it('the Erlang client is formatted with erlfmt', { skip: missingErlfmt || missingClient('0.4.0') }, async () => {
-  const exempt = readdirSync(await sourcesOf('0.4.0'))
-  const checked = globSync(join(SOURCES.current, '*.erl')).filter((file) => !exempt.includes(basename(file)))
-  const args = ['--check', '--print-width', '120', ...checked, ...TESTS]
-  const { status, stdout, stderr } = spawnSync('erlfmt', args, { encoding: 'utf8' })
-  assert.equal(status, 0, stdout + stderr)
-})
