@@ -12,12 +12,15 @@ import { createLog } from '../../agent/run/log.ts'
 import { matches } from '../../core/common/glob.ts'
 import { parseConfig } from '../../core/config/config.ts'
 import { parseState } from '../../core/plan/state-schema.ts'
+import { openObjectState } from '../../functions/stores/object-state.ts'
+import { VERSION } from '../../runtime/version.ts'
 import { exampleEnv as env } from '../support/documents.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { createMemoryLog } from '../support/scripted.ts'
 import { loadApi, refusedOf } from './accepted/probe.ts'
 import { linesOf, valuesOf } from './difference.ts'
 import { listReleases } from './release-directory.ts'
-import { openStored } from './stores.ts'
+import { openStored, restoreTable } from './stores.ts'
 import { readSurface } from './surface/surface.ts'
 
 // Each release's directory has what users wrote for it, and what they stored with it. All of it must go on working: if
@@ -115,10 +118,18 @@ for (const release of releases) {
           const registry = await open(path, t)
           const { members } = await registry.look(STORED_AT)
           assert.deepEqual(members, JSON.parse(readFileSync(join(path, '../members.json'), 'utf8')))
+          const leasesFile = join(path, '../leases.json')
+          if (existsSync(leasesFile))
+            assert.deepEqual(await registry.leases(), JSON.parse(readFileSync(leasesFile, 'utf8')))
           const reportsFile = join(path, '../reports.json')
           if (!existsSync(reportsFile)) return
           const reports = JSON.parse(readFileSync(reportsFile, 'utf8'))
           for (const { node } of members) assert.deepEqual(await registry.reportOf(node), reports[node])
+        })
+      } else if (file === 'durable-object-saved.json') {
+        test(`is a usable cache in ${name}, whose rows only their own version reads`, (t) => {
+          t.mock.method(Date, 'now', () => STORED_AT)
+          return assertUsableCache(path)
         })
       } else if (file === 'paused-state.json') {
         test(`is the state of a paused agent in ${name}`, async () => {
@@ -136,6 +147,21 @@ for (const release of releases) {
       }
     }
   })
+}
+
+async function assertUsableCache(path: string): Promise<void> {
+  const storage = await restoreTable(path, 'saved')
+  const readRows = () => storage.sql.exec('SELECT key, value FROM saved').toArray()
+  const rows = readRows().map(({ key, value }) => ({ key, ...JSON.parse(String(value)) }))
+  const log = createMemoryLog()
+  const saved = openObjectState(storage, log)
+  for (const { key, value, version } of rows) assert.deepEqual(saved.get(key), version === VERSION ? value : undefined)
+
+  // The table outlasts an upgrade, and the first write deletes the rows of other versions.
+  saved.set('new', 1, 1_000)
+  assert.equal(openObjectState(storage, log).get('new'), 1)
+  assert.equal(readRows().length, rows.filter(({ version }) => version === VERSION).length + 1)
+  assert.deepEqual(log.lines, [])
 }
 
 async function runScript(path: string): Promise<void> {

@@ -1,27 +1,39 @@
-// What today's version stores and sends, read by the code of the last release.
+// What today's version stores and sends, read by the code of earlier releases.
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { it } from 'node:test'
 import { claim, listLeases, startClock } from '../../core/api/lease.ts'
-import { missingCommit, unpackReleased } from '../support/released-source.ts'
+import { COMMITS, missingCommit, unpackReleased } from '../support/released-source.ts'
 import { createMemoryLog } from '../support/scripted.ts'
 
-const RELEASE = '220421c'
 const node = 'app@10.0.0.1'
+const at = { clock: startClock(0), now: 0, ttlMs: 30_000 }
 
-it('0.4.0 reads the lease of a duplicate name, and refuses a replaced claim', {
-  skip: missingCommit(RELEASE),
-}, async (t) => {
-  const root = join(dirname(await unpackReleased(t, RELEASE)), '..')
-  const rules = await import(join(root, 'core/api/lease.ts'))
-  const { createRowReader } = await import(join(root, 'functions/stores/row.ts'))
-  const { registrationSchema } = await import(join(root, 'functions/api/registry-routes.ts'))
-  const at = { clock: startClock(0), now: 0, ttlMs: 30_000 }
+function duplicateLease() {
   let lease
   for (const id of 'ababa') {
     lease = claim({ node, id, by: 'nodes', meta: { zone: id }, report: { version: '1', connected: 0 } }, lease, at)
       .write.lease
   }
+  return lease
+}
+
+it('0.5.0 reads the whole lease of a duplicate name', { skip: missingCommit(COMMITS['0.5.0']) }, async (t) => {
+  const root = join(dirname(await unpackReleased(t, COMMITS['0.5.0'])), '..')
+  const { createRowReader } = await import(join(root, 'functions/stores/row.ts'))
+  const reader = createRowReader({ topology: 'web', context: { log: createMemoryLog() } })
+  const text = JSON.stringify(duplicateLease())
+  assert.deepEqual(reader.lease(node, text), JSON.parse(text))
+})
+
+it('0.4.0 reads the lease of a duplicate name, and refuses a replaced claim', {
+  skip: missingCommit(COMMITS['0.4.0']),
+}, async (t) => {
+  const root = join(dirname(await unpackReleased(t, COMMITS['0.4.0'])), '..')
+  const rules = await import(join(root, 'core/api/lease.ts'))
+  const { createRowReader } = await import(join(root, 'functions/stores/row.ts'))
+  const { registrationSchema } = await import(join(root, 'functions/api/registry-routes.ts'))
+  const lease = duplicateLease()
   const text = JSON.stringify(lease)
   const { claimants, ...known } = JSON.parse(text)
   assert.equal(claimants.length, 2)

@@ -1,19 +1,26 @@
 import { copyFile, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { DatabaseSync } from 'node:sqlite'
 import type { TestContext } from 'node:test'
-import { createObjectStore } from '../../functions/stores/durable-object.ts'
+import type { Lease } from '../../core/api/lease.ts'
+import { createObjectStore, type ObjectStorage } from '../../functions/stores/durable-object.ts'
 import { openDynamodbStore } from '../../functions/stores/dynamodb.ts'
 import { openPostgresStore } from '../../functions/stores/postgres.ts'
 import { createSqliteStores } from '../../functions/stores/sqlite.ts'
+import type { LeaseStore, OpenStore } from '../../functions/stores/store.ts'
+import { createStorage } from '../functions/hosts/object-storage.ts'
 import { serveLoopback } from '../support/loopback.ts'
 import { createInstance, type Instance } from '../contract/store-instance.ts'
 import { CREDENTIALS } from '../peers/aws/dynamodb-table.ts'
 import { startPostgres } from '../peers/postgres/postgres.ts'
 
+interface StoredRegistry extends Instance {
+  /** The whole leases as the store reads them, sorted by node. Call `look` first, which opens the store. */
+  leases(): Promise<Lease[]>
+}
+
 /** Opens a registry over what a release has stored, by the name of the file in `data/`. */
-export const openStored: Readonly<Record<string, (file: string, t: TestContext) => Promise<Instance>>> = {
+export const openStored: Readonly<Record<string, (file: string, t: TestContext) => Promise<StoredRegistry>>> = {
   /** A file of `store: sqlite`, copied, because SQLite writes into it. */
   async 'sqlite.db'(file, t) {
     const directory = await mkdtemp(join(tmpdir(), 'rollcall-released-'))
@@ -23,30 +30,12 @@ export const openStored: Readonly<Record<string, (file: string, t: TestContext) 
       stores.close()
       await rm(directory, { recursive: true })
     })
-    return createInstance({ store: 'sqlite' }, { sqlite: stores.open }, 'web')
+    return openRegistry({ store: 'sqlite' }, stores.open)
   },
 
-  /** The table of a Durable Object: how it was created, and its rows. */
+  /** The `leases` table of a Durable Object. */
   async 'durable-object.json'(file) {
-    const { schema, rows } = JSON.parse(await readFile(file, 'utf8')) as {
-      schema: string
-      rows: { node: string; value: string }[]
-    }
-    const database = new DatabaseSync(':memory:')
-    database.exec(schema)
-    for (const { node, value } of rows) database.prepare('INSERT INTO leases VALUES (?, ?)').run(node, value)
-    const store = createObjectStore({
-      sql: {
-        exec(query, ...values) {
-          const found = database.prepare(query).all(...values)
-          return { toArray: () => found }
-        },
-      },
-      transactionSync: (write) => write(),
-      getAlarm: async () => null,
-      setAlarm: async () => {},
-    })
-    return createInstance({ store: 'durable-object' }, { 'durable-object': store }, 'web')
+    return openRegistry({ store: 'durable-object' }, createObjectStore(await restoreTable(file, 'leases')))
   },
 
   /** The response of DynamoDB to a query for the topology. */
@@ -55,7 +44,7 @@ export const openStored: Readonly<Record<string, (file: string, t: TestContext) 
     const { url: endpoint } = await serveLoopback(t, (_request, response) => void response.end(answer))
     Object.assign(process.env, CREDENTIALS)
     const registry = { store: 'dynamodb', table: 'leases', endpoint }
-    return createInstance(registry, { dynamodb: openDynamodbStore }, 'web')
+    return openRegistry(registry, openDynamodbStore)
   },
 
   /** A dump of the table in PostgreSQL. */
@@ -64,6 +53,30 @@ export const openStored: Readonly<Record<string, (file: string, t: TestContext) 
     t.after(() => server.remove())
     await server.query(await readFile(file, 'utf8'))
     const registry = { store: 'postgres', url: server.url }
-    return createInstance(registry, { postgres: openPostgresStore }, 'web')
+    return openRegistry(registry, openPostgresStore)
   },
+}
+
+/** Returns a Durable Object's storage with one table. The file says how it was created, and has its rows. */
+export async function restoreTable(file: string, table: string): Promise<ObjectStorage> {
+  const { schema, rows } = JSON.parse(await readFile(file, 'utf8'))
+  const storage = createStorage()
+  storage.sql.exec(schema)
+  for (const row of rows) storage.sql.exec(`INSERT INTO ${table} VALUES (?, ?)`, ...Object.values<string>(row))
+  return storage
+}
+
+function openRegistry(registry: { store: string }, openStore: OpenStore): StoredRegistry {
+  let store: LeaseStore
+  const open: OpenStore = async (options) => {
+    store = await openStore(options)
+    return store
+  }
+  return {
+    ...createInstance(registry, { [registry.store]: open }, 'web'),
+    async leases() {
+      const { leases } = await store.read(new AbortController().signal)
+      return leases.toSorted((a, b) => a.member.node.localeCompare(b.member.node))
+    },
+  }
 }

@@ -19,7 +19,7 @@ export const REGISTRATIONS: readonly object[] = [
   ...['1', PUNCTUATION.join(''), 'i'.repeat(255)].map((id) => ({ id })),
   ...[
     ...[0.5, 1, 1e12].map((ttlMs) => ({ ttlMs })),
-    ...['up', 'leaving'].map((status) => ({ status })),
+    ...['up', 'leaving', 'replaced'].map((status) => ({ status })),
     ...['', 'h:4000', '[fd00::1]', '0.0.0.0', '$(h)', 'a b', 'ü'].map((host) => ({ address: { host, port: 1 } })),
     { address: { host: 'h', port: 65_535, zone: 'a' } },
     ...[{}, { '': '' }, { constructor: 'x' }, { 'a b': '{{7}}\n$X' }, { long: 'x'.repeat(1_024) }].map((meta) => ({
@@ -29,6 +29,7 @@ export const REGISTRATIONS: readonly object[] = [
     ...[null, 'x', {}, { version: '', connected: 0 }, { version: 'ü', connected: 2, expected: 1, unknown: true }].map(
       (report) => ({ report }),
     ),
+    ...[-1, 0.5, 'x'].map((sentAt) => ({ report: { version: '1', connected: 0, sentAt, unsynced: true } })),
   ].map((fields) => ({ id: '1', ...fields })),
 ]
 
