@@ -6,15 +6,14 @@ import { after, describe, it, type TestContext } from 'node:test'
 import { VERSION } from '../../runtime/version.ts'
 import { directoryWith } from '../cli/set-up.ts'
 import { linesBelow } from '../support/printed-steps.ts'
-import { missingCommit, unpackReleased } from '../support/released-source.ts'
+import { COMMITS, missingCommit, unpackReleased } from '../support/released-source.ts'
 import { isFull } from '../support/suites.ts'
 import { call, missingHost, openAccount, shell, versionOf } from './cloud-account.ts'
 import { installPackage } from './installed.ts'
 
-const RELEASES = { '0.3.0': '9a30122', '0.4.0': '220421c' }
-const USUAL = '0.4.0 worker'
-const CONFIGS = { worker: 'wrangler.toml', lambda: 'rollcall.yaml' }
-const NODE = 'shop@web1.example.com'
+const USUAL = '0.5.0 worker'
+// These projects have no `hosts`, need manual edits, and keep a Worker's config in wrangler.toml.
+const LEGACY = new Set(['0.3.0', '0.4.0'])
 
 const installed = await installPackage(dirname(process.execPath))
 after(installed.remove)
@@ -31,23 +30,26 @@ async function upgradeProject(t: TestContext, version: string, host: string): Pr
     directoryWith(t),
   ])
   const project = join(app, `rollcall-${host}`)
-  const config = join(project, CONFIGS[host])
+  const isLegacy = LEGACY.has(version)
+  const isToml = isLegacy && host === 'worker'
+  const config = join(project, isToml ? 'wrangler.toml' : 'rollcall.yaml')
+  const member = isLegacy ? 'shop@web1.example.com' : 'shop@10.0.0.2'
   const follow = await openAccount(t, host)
-  const first = await shell(`node ${await unpackReleased(t, RELEASES[version])} init ${host}`, app)
+  const first = await shell(`node ${await unpackReleased(t, COMMITS[version])} init ${host}`, app)
   const [, token] = /ROLLCALL_TOKEN=(\S+)/.exec(first)
   // The lease must outlast the upgrade, which installs and bundles.
   const edited = await edit(config, (text) =>
     text
       .replace(/(?<=^ +"?)web(?="?:)/m, 'edited')
       .replace('"store": ', '"ttl": "1h", $&')
-      .replace(/^( +)store: dynamodb/m, '$1ttl: 1h\n$&'),
+      .replace(/^( +)store: /m, '$1ttl: 1h\n$&'),
   )
   const [before] = await follow(
     [`cd ${project}`, 'npm install', `npx ${host === 'worker' ? 'wrangler' : 'cdk'} deploy`],
     app,
   )
   assert.equal(await versionOf(before), version)
-  const lease = { method: 'PUT', path: `edited/members/${NODE}`, body: '{"id":"before"}' }
+  const lease = { method: 'PUT', path: `edited/members/${member}`, body: '{"id":"before"}' }
   assert.equal((await (await call(before, token, lease)).json()).ttlMs, 3_600_000)
 
   const command = `npx --yes --package ${installed.tarball} rollcall init ${host} --upgrade`
@@ -55,7 +57,7 @@ async function upgradeProject(t: TestContext, version: string, host: string): Pr
   const printed = await upgrade()
   assert.equal(await readFile(config, 'utf8'), edited)
   assert.match(await readFile(join(project, 'client/src/rollcall.app.src'), 'utf8'), new RegExp(`"${VERSION}"`))
-  assert.match(printed, /^Warnings:\n.*topologies\.edited: without hosts/m)
+  assert.equal(/^Warnings:\n.*topologies\.edited: without hosts/m.test(printed), isLegacy, printed)
 
   async function assertServes(commands: readonly string[], cwd: string, caller: string): Promise<void> {
     const [deployed] = await follow(commands, cwd)
@@ -63,17 +65,19 @@ async function upgradeProject(t: TestContext, version: string, host: string): Pr
     const plan = { method: 'POST', path: 'edited/plan', body: '{"self":"shop@10.0.0.1","connected":[]}' }
     const { connect } = await (await call(deployed, caller, plan)).json()
     const { members } = await (await call(deployed, caller, { path: 'edited/members' })).json()
-    assert.deepEqual([connect.map(({ node }) => node), members.map(({ id }) => id)], [[NODE], ['before']])
+    assert.deepEqual([connect.map(({ node }) => node), members.map(({ id }) => id)], [[member], ['before']])
   }
 
   // The printed lines are optional.
   await assertServes(linesBelow(printed, 'Deploy'), app, token)
 
-  await (host === 'worker' ? addWorkerLines(printed, project) : addStackLines(printed, app))
-  assert.match(await upgrade(), /^1\. Deploy/m)
+  if (isLegacy) {
+    await (host === 'worker' ? addWorkerLines(printed, project) : addStackLines(printed, app))
+    assert.match(await upgrade(), /^1\. Deploy/m)
+  }
   const steps = await shell('npx rollcall token --name second --verbs read,plan,register', project)
   const [line] = /^ +(- )?\{.*sha256.*\n/m.exec(steps)
-  await edit(config, (text) => (host === 'worker' ? text.replace('"auth": [\n', `$&${line}`) : text + line))
+  await edit(config, (text) => (isToml ? text.replace('"auth": [\n', `$&${line}`) : text + line))
   await assertServes(linesBelow(steps, 'Deploy'), project, /^token +(\S+)/m.exec(steps)[1])
 }
 
@@ -100,8 +104,8 @@ describe('a project with an edited config keeps its name, its token and its leas
   skip: installed.missing,
   concurrency: 2,
 }, () => {
-  for (const [version, commit] of Object.entries(RELEASES)) {
-    for (const host of Object.keys(CONFIGS)) {
+  for (const [version, commit] of Object.entries(COMMITS)) {
+    for (const host of ['worker', 'lambda']) {
       if (!isFull && `${version} ${host}` !== USUAL) continue
       it(`from init ${host} of ${version}`, { skip: missingCommit(commit) || missingHost(host) }, (t) =>
         upgradeProject(t, version, host),

@@ -4,17 +4,12 @@ import { describe, it } from 'node:test'
 import { COOKIE } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
-import { unpackReleased } from '../../../support/released-source.ts'
+import { COMMITS, unpackReleased } from '../../../support/released-source.ts'
 import { until } from '../../../support/until.ts'
 import { filterPackets, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
 import { HOLD_NEXT_DIAL, lossesOf, missingClient } from './erlang-client.ts'
 
-const MIXES = [
-  { client: '0.3.0' },
-  { client: '0.3.0', commit: '9a30122' },
-  { client: '0.4.0' },
-  { client: '0.4.0', commit: '220421c' },
-] as const
+const MIXES = Object.entries(COMMITS).flatMap(([client, commit]) => [{ client }, { client, commit }])
 const NEW_CONNECTION = 'tcp flags & (syn | ack) == syn'
 const PROBE = '{rollcall_handshake, probe, 1}'
 // `global` calls this each time that it wants to merge two groups.
