@@ -1,35 +1,59 @@
 -module(rollcall_leaving_tests).
 -include_lib("eunit/include/eunit.hrl").
--import(rollcall_leaving, [new/0, leave/3, again/3, evictions/3]).
+-import(rollcall_leaving, [new/0, leave/3, closed/3, connected/3, disconnected/3, again/3, evictions/3]).
 
 -define(COMPLETE, #{requested_at => 1, is_complete => true}).
 -define(PARTIAL, #{requested_at => 1, is_complete => false}).
 
-only_a_node_that_has_left_and_is_connected_leaves_again_test() ->
-    Left = leave(omitted, 0, new()),
-    ?assertMatch({leave, _}, again(?PARTIAL, world(1, [b@h]), Left)),
-    ?assertMatch({stay, _}, again(?COMPLETE, world(1, []), Left)),
-    ?assertMatch({stay, _}, again(?COMPLETE, world(1, [b@h]), rollcall_leaving:rejoin(Left))).
-
 a_plan_from_before_the_reconnect_does_not_make_it_leave_again_test() ->
-    Reconnected = rollcall_leaving:acknowledged(rollcall_leaving:reconnected(2, leave(omitted, 0, new()))),
-    {stay, Waiting} = again(?COMPLETE, world(3, [b@h]), Reconnected),
-    ?assertMatch({leave, _}, again(#{requested_at => 3, is_complete => true}, world(4, [b@h]), Waiting)).
+    {wait, Waiting} = again(?COMPLETE, 3, connected(b@h, 2, leave(omitted, 0, new()))),
+    ?assertMatch({leave, _}, again(#{requested_at => 3, is_complete => true}, 4, Waiting)).
 
-after_5_minutes_it_leaves_again_only_if_it_is_sure_and_with_backoff_test() ->
+after_5_minutes_it_leaves_again_only_if_it_is_sure_test() ->
     Left = leave(omitted, 0, new()),
-    ?assertMatch({stay, _}, again(?PARTIAL, world(300000, [b@h]), Left)),
-    ?assertMatch({leave, _}, again(asked, world(300000, [b@h]), leave(asked, 1, Left))),
-    {leave, Again} = again(?COMPLETE, world(300000, [b@h]), Left),
-    ?assertMatch({stay, _}, again(?COMPLETE, world(599999, [b@h]), Again)),
-    ?assertMatch({leave, _}, again(?COMPLETE, world(600000, [b@h]), Again)).
+    ?assertMatch({leave, _}, again(?PARTIAL, 299999, Left)),
+    ?assertMatch({wait, _}, again(?PARTIAL, 300000, Left)),
+    ?assertMatch({leave, _}, again(?COMPLETE, 300000, Left)),
+    ?assertMatch({leave, _}, again(asked, 300000, leave(asked, 0, Left))).
+
+a_node_stays_as_the_table_says_test_() ->
+    {ok, Table} = file:read_file("reconnects.txt"),
+    {match, Rows} = re:run(Table, "^(leave|stay) +([^#]+)", [global, multiline, {capture, all_but_first, list}]),
+    [{Steps, ?_assertEqual(list_to_atom(Expected), verdict(Steps))} || [Expected, Steps] <- Rows].
+
+verdict(Steps) ->
+    Leaving = lists:foldl(fun step/2, leave(asked, 0, new()), string:lexemes(Steps, " ")),
+    element(1, again(asked, 0, Leaving)).
+
+step(Step, Leaving) ->
+    case string:to_integer(Step) of
+        {Seconds, "-" ++ Peers} -> closed([list_to_atom([Peer]) || Peer <- Peers], world(1000 * Seconds, []), Leaving);
+        {Seconds, "+" ++ Peer} -> connected(list_to_atom(Peer), 1000 * Seconds, Leaving)
+    end.
+
+a_peer_that_is_back_before_the_leave_has_ended_counts_test() ->
+    Close = fun(Leaving) -> closed([b@h], world(0, [b@h]), Leaving) end,
+    ?assertMatch({stay, _}, again(asked, 0, Close(Close(leave(asked, 0, new()))))).
 
 a_connected_node_is_evicted_once_a_minute_test() ->
-    Plan = [{<<"b@h">>, <<"absent">>}, {<<"c@h">>, <<"absent">>}],
+    Plan = #{disconnect => [{<<"b@h">>, <<"absent">>}, {<<"c@h">>, <<"absent">>}]},
     {Due, Evicted} = evictions(Plan, world(0, [b@h, d@h]), new()),
     ?assertEqual([{b@h, <<"absent">>}], Due),
     ?assertMatch({[], _}, evictions(Plan, world(59999, [b@h]), Evicted)),
     ?assertMatch({Due, _}, evictions(Plan, world(60000, [b@h]), Evicted)).
+
+the_evictions_of_other_peers_count_until_the_node_is_listed_again_test() ->
+    Listed = #{disconnect => []},
+    Delisted = Listed#{delisted => [<<"b@h">>]},
+    Surplus = #{disconnect => [{<<"b@h">>, <<"not_chosen">>}]},
+    Flap = fun(Plan, Before) ->
+        {_, Planned} = evictions(Plan, world(0, [b@h]), Before),
+        connected(b@h, 0, disconnected(b@h, 0, Planned))
+    end,
+    MustStay = fun(Plans) -> rollcall_leaving:must_stay(b@h, lists:foldl(Flap, new(), Plans)) end,
+    ?assert(MustStay([Delisted, Delisted])),
+    ?assertNot(MustStay([Delisted, Delisted, Listed, Delisted])),
+    ?assertNot(MustStay([Surplus, Surplus])).
 
 world(Now, Nodes) ->
     #{self => a@h, connected => Nodes, visible => Nodes, now => Now}.

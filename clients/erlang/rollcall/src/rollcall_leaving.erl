@@ -1,12 +1,11 @@
 %% @private Decides when this node leaves the cluster again, and when it removes another. rollcall_mesh does both.
 -module(rollcall_leaving).
 
--export([new/0, reason/1, leave/3, rejoin/1, reconnected/2, acknowledged/1, again/3]).
--export([evictions/3, was_evicted/2, is_unwanted/2]).
+-export([new/0, reason/1, leave/3, rejoin/1, closed/3, connected/3, disconnected/3, again/3]).
+-export([evictions/3, must_stay/2, was_evicted/2, is_unwanted/2]).
 -export_type([leaving/0, reason/0]).
 
-%% A peer that missed the leave notice may reconnect. For this long the node leaves again at once, and after that with
-%% backoff.
+%% For this long, a peer that reconnects this node may just have missed its leave notice.
 -define(LEAVING, 300000).
 %% A node that disagrees with its removal, or that others connect again, is asked again after this time.
 -define(EVICT_AGAIN, 60000).
@@ -16,15 +15,16 @@
 -record(left, {
     reason :: reason(),
     since :: integer(),
-    last_at :: integer(),
-    %% The first connection that no plan has judged, and whether a peer has acknowledged the leave notice since.
+    %% The first connection that no plan has judged.
     reconnected_at = none :: integer() | none,
-    is_acked = false :: boolean()
+    reconnects = rollcall_reconnects:new() :: rollcall_reconnects:reconnects()
 }).
 -record(leaving, {
     phase = member :: member | #left{},
     %% The nodes that the last plan disconnects, with the reasons.
     removals = #{} :: #{binary() => binary()},
+    %% The nodes that it has as delisted or leaving. Any peer may evict them, so each of their disconnects counts.
+    departing = #{} :: #{binary() => rollcall_reconnects:reconnects()},
     evicted_at = #{} :: #{node() => integer()}
 }).
 -opaque leaving() :: #leaving{}.
@@ -39,61 +39,83 @@ reason(#leaving{phase = member}) -> none;
 reason(#leaving{phase = #left{reason = Reason}}) -> Reason.
 
 -spec leave(reason(), Now :: integer(), leaving()) -> leaving().
-leave(Reason, Now, #leaving{phase = member} = Leaving) ->
-    Leaving#leaving{phase = #left{reason = Reason, since = Now, last_at = Now}};
-leave(Reason, _, #leaving{phase = Left} = Leaving) ->
-    Leaving#leaving{phase = Left#left{reason = Reason}}.
+leave(Reason, Now, Leaving) ->
+    Leaving#leaving{phase = #left{reason = Reason, since = Now}}.
 
 -spec rejoin(leaving()) -> leaving().
 rejoin(Leaving) ->
     Leaving#leaving{phase = member}.
 
--spec reconnected(Now :: integer(), leaving()) -> leaving().
-reconnected(Now, #leaving{phase = #left{reconnected_at = none} = Left} = Leaving) ->
-    Leaving#leaving{phase = Left#left{reconnected_at = Now}};
-reconnected(_, Leaving) ->
+%% Records that this node has closed its connections to these peers. Some may be back already.
+-spec closed([node()], rollcall_view:world(), leaving()) -> leaving().
+closed([_ | _] = Peers, #{now := Now, connected := Connected}, #leaving{phase = #left{} = Left} = Leaving) ->
+    Out = rollcall_reconnects:disconnected(Peers, Now, Left#left.reconnects),
+    Reconnects = lists:foldl(fun(Node, Next) -> rollcall_reconnects:connected(Node, Now, Next) end, Out, Connected),
+    Leaving#leaving{phase = Left#left{reconnects = Reconnects}};
+closed(_, _, Leaving) ->
     Leaving.
 
-%% A peer that has just acknowledged the leave notice will not reconnect soon.
--spec acknowledged(leaving()) -> leaving().
-acknowledged(#leaving{phase = member} = Leaving) -> Leaving;
-acknowledged(#leaving{phase = Left} = Leaving) -> Leaving#leaving{phase = Left#left{is_acked = true}}.
+-spec connected(node(), Now :: integer(), leaving()) -> leaving().
+connected(Node, Now, #leaving{phase = member} = Leaving) ->
+    update_departing(Node, fun(Before) -> rollcall_reconnects:connected(Node, Now, Before) end, Leaving);
+connected(Node, Now, #leaving{phase = #left{reconnected_at = none} = Left} = Leaving) ->
+    connected(Node, Now, Leaving#leaving{phase = Left#left{reconnected_at = Now}});
+connected(Node, Now, #leaving{phase = Left} = Leaving) ->
+    Leaving#leaving{phase = Left#left{reconnects = rollcall_reconnects:connected(Node, Now, Left#left.reconnects)}}.
 
-%% Whether a node that has left disconnects again, given the plan that says so, or `asked' after `rollcall:leave/0'.
+-spec disconnected(node(), Now :: integer(), leaving()) -> leaving().
+disconnected(Node, Now, Leaving) ->
+    update_departing(Node, fun(Before) -> rollcall_reconnects:disconnected([Node], Now, Before) end, Leaving).
+
+update_departing(Node, Update, #leaving{departing = Departing} = Leaving) ->
+    Name = atom_to_binary(Node),
+    case Departing of
+        #{Name := Before} -> Leaving#leaving{departing = Departing#{Name := Update(Before)}};
+        _ -> Leaving
+    end.
+
+%% Whether a node that has left disconnects again, given the plan that says so, or `asked' after
+%% `rollcall:leave/0'.
 %%
 %% A peer that dials it may know that a source lists it again. Leaving while `global' connects it to the others can cost
 %% them their connections too. So only a plan that was requested after that dial counts.
 %%
 %% After ?LEAVING, the peers' sources may really list this node. It then leaves only if all its own sources are
-%% complete, and with backoff.
--spec again(asked | #{requested_at := integer(), is_complete := boolean()}, rollcall_view:world(), leaving()) ->
-    {leave | stay, leaving()}.
-again(_, _, #leaving{phase = member} = Leaving) ->
-    {stay, Leaving};
+%% complete.
+-spec again(asked | #{requested_at := integer(), is_complete := boolean()}, Now :: integer(), leaving()) ->
+    {leave | wait | stay, leaving()}.
 again(#{requested_at := RequestedAt}, _, #leaving{phase = #left{reconnected_at = At}} = Leaving) when
     At =/= none, RequestedAt < At
 ->
-    {stay, Leaving};
-again(Plan, #{now := Now, visible := Visible}, #leaving{phase = Left} = Leaving) ->
-    #left{since = Since, last_at = LastAt, is_acked = IsAcked} = Left,
-    IsSure = Plan =:= asked orelse maps:get(is_complete, Plan),
-    IsBackoffOver = IsAcked orelse Now - LastAt >= LastAt - Since,
-    IsTime = Now - Since < ?LEAVING orelse (IsSure andalso IsBackoffOver),
-    Judged = Left#left{reconnected_at = none, is_acked = false},
-    case IsTime andalso (IsAcked orelse Visible =/= []) of
-        true -> {leave, Leaving#leaving{phase = Judged#left{last_at = Now}}};
-        false -> {stay, Leaving#leaving{phase = Judged}}
+    {wait, Leaving};
+again(Plan, Now, #leaving{phase = #left{since = Since, reconnects = Reconnects} = Left} = Leaving) ->
+    IsSure = Plan =:= asked orelse maps:get(is_complete, Plan) orelse Now - Since < ?LEAVING,
+    Judged = Leaving#leaving{phase = Left#left{reconnected_at = none}},
+    case rollcall_reconnects:must_stay(Reconnects) of
+        true -> {stay, Judged};
+        false when IsSure -> {leave, Judged};
+        false -> {wait, Judged}
     end.
 
 %% Records the disconnects of a plan, and returns those that are due.
--spec evictions([{binary(), binary()}], rollcall_view:world(), leaving()) -> {[{node(), binary()}], leaving()}.
-evictions(Disconnects, #{now := Now, connected := Connected}, #leaving{evicted_at = Before} = Leaving) ->
+-spec evictions(Plan :: map(), rollcall_view:world(), leaving()) -> {[{node(), binary()}], leaving()}.
+evictions(#{disconnect := Disconnects} = Plan, #{now := Now, connected := Connected}, Leaving) ->
     Removals = maps:from_list(Disconnects),
-    Recent = maps:filter(fun(_, At) -> Now - At < ?EVICT_AGAIN end, Before),
+    Recent = maps:filter(fun(_, At) -> Now - At < ?EVICT_AGAIN end, Leaving#leaving.evicted_at),
     Nodes = [Node || Node <- Connected -- maps:keys(Recent), is_map_key(atom_to_binary(Node), Removals)],
     Due = [{Node, maps:get(atom_to_binary(Node), Removals)} || Node <- Nodes],
     EvictedAt = maps:merge(Recent, maps:from_keys(Nodes, Now)),
-    {Due, Leaving#leaving{removals = Removals, evicted_at = EvictedAt}}.
+    {Due, Leaving#leaving{removals = Removals, departing = departing(Plan, Leaving), evicted_at = EvictedAt}}.
+
+departing(#{disconnect := Disconnects} = Plan, #leaving{departing = Before}) ->
+    Removed = [Name || {Name, Reason} <- Disconnects, Reason =/= <<"not_chosen">>],
+    Names = Removed ++ maps:get(delisted, Plan, []) ++ maps:get(left, Plan, []),
+    maps:from_list([{Name, maps:get(Name, Before, rollcall_reconnects:new())} || Name <- Names]).
+
+%% Whether another node has been reconnected too often to be evicted again.
+-spec must_stay(node(), leaving()) -> boolean().
+must_stay(Node, #leaving{departing = Departing}) ->
+    rollcall_reconnects:must_stay(maps:get(atom_to_binary(Node), Departing, rollcall_reconnects:new())).
 
 -spec was_evicted(node(), leaving()) -> boolean().
 was_evicted(Node, #leaving{evicted_at = EvictedAt}) ->

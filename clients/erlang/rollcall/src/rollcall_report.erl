@@ -2,11 +2,11 @@
 -module(rollcall_report).
 
 -export([new/0, troubles/2, is_failing/2, is_shared/1, call_failed/4, planned/2, succeeded/2, retain/2]).
--export([dialled/3, dial_failed/4, evicted/3, duplicate/2, sync/2, check_listing/2]).
+-export([dialled/3, dial_failed/4, evicted/4, leave_undone/1, undone_error/1, duplicate/2, sync/2, check_listing/2]).
 -export_type([report/0]).
 -include_lib("kernel/include/logger.hrl").
 
--type subject() :: plan | register | wait | {dial | evict | duplicate | outside | sync, node()}.
+-type subject() :: plan | register | wait | {dial | evict | leave | duplicate | outside | sync, node()}.
 -type level() :: info | notice | warning.
 -record(report, {
     errors = #{} :: #{subject() => {Code :: atom() | binary(), Message :: binary(), At :: integer(), level()}},
@@ -126,14 +126,26 @@ log_unlisted(Listed) ->
         [node(), [[" against the listed ones, such as ", Name] || Name <- lists:sublist(Listed, 1)]]
     ).
 
--spec evicted({node(), Reason :: binary()}, ok | rollcall_http:error(), report()) -> report().
-evicted({Node, Reason}, ok, Report) ->
+-spec evicted({node(), Reason :: binary()}, ok | rollcall_http:error(), level(), report()) -> report().
+evicted({Node, Reason}, ok, _, Report) ->
     ?LOG_WARNING("rollcall: removed ~ts from the cluster (~ts)", [Node, Reason]),
     rollcall_events:emit([disconnect_node, ok], #{}, #{node => Node, reason => Reason}),
     succeeded({evict, Node}, Report);
-evicted({Node, _}, {error, Code, _} = Error, Report) ->
+evicted({Node, _}, {error, Code, _} = Error, Level, Report) ->
     rollcall_events:emit([disconnect_node, error], #{}, #{node => Node, reason => Code}),
-    failed({evict, Node}, Error, warning, Report).
+    failed({evict, Node}, Error, Level, Report).
+
+%% Records that this node stays connected, although it has left.
+-spec leave_undone(report()) -> report().
+leave_undone(Report) ->
+    failed({leave, node()}, undone_error(node()), warning, Report).
+
+-spec undone_error(node()) -> rollcall_http:error().
+undone_error(Node) ->
+    Format =
+        "Something reconnects ~ts each time it leaves the cluster, so it stays connected. An application may still "
+        "send messages to it or from it. Stop the node.",
+    {error, eviction_undone, io_lib:format(Format, [Node])}.
 
 %% Logs what has changed about the function's sources and its `hosts' since the last plan.
 -spec planned(map(), report()) -> report().

@@ -101,7 +101,7 @@ init(Given) ->
 
 open(#{join_timeout := Timeout} = Options) ->
     process_flag(trap_exit, true),
-    lists:foreach(fun stop_orphan/1, [rollcall_events, rollcall_lease, rollcall_agent, rollcall_agent_out]),
+    lists:foreach(fun stop_orphan/1, [rollcall_events, rollcall_lease, rollcall_agent]),
     rollcall_store:open(),
     Start = begin_start(Timeout),
     case {rollcall_http:open(Options), whereis(rollcall_agent)} of

@@ -10,7 +10,7 @@
 -export([to_dial/3, to_redial/3, dial_succeeded/2, dial_failed/4]).
 -export([count_peers/2, confirm_formed/1, left/1, check_join/2, is_kept_out/2]).
 -export([listed/1, members/1, outcomes/1, is_formed/1, is_uninformed/1, is_peer/2, is_missing/3, has_gone/3]).
--export([is_member/2, has_peer/2, missing/2, absent_leavers/2, health_report/2, status/1]).
+-export([is_member/2, is_leaver/2, has_peer/2, missing/2, absent_leavers/2, health_report/2, status/1]).
 -export_type([view/0, world/0]).
 
 %% Atoms are never freed, and a node has room for a million.
@@ -272,6 +272,11 @@ is_missing(Node, #{connected := Connected}, #view{absences = Absences} = View) -
     not lists:member(Node, Connected) andalso
         lists:member(Name, listed(View)) andalso
         not rollcall_absence:is_retired(Name, Absences).
+
+%% Whether a peer's last intent was to leave, however long ago.
+-spec is_leaver(node(), view()) -> boolean().
+is_leaver(Node, #view{intents = Intents}) ->
+    lists:keymember(Node, 1, rollcall_intents:leavers(Intents)).
 
 %% Whether a peer is known to have left or stopped.
 -spec has_gone(node(), world(), view()) -> boolean().

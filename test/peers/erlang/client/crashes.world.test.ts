@@ -54,7 +54,7 @@ for (const otp of releases) {
       await untilFullMesh([node, await lab.boot(2, { client: 'none' })])
 
       assert.equal(await node.evaluate('exit(whereis(rollcall_agent), kill), rollcall:leave(), nodes()'), '[]')
-      await kill(node, 'rollcall_agent_out')
+      await kill(node, 'rollcall_agent')
       assert.deepEqual([await statusOf(node, 'left'), await statusOf(node, 'ready')], ['true', 'false'])
     })
 
