@@ -67,8 +67,8 @@ start_link(Options) ->
 status() ->
     rollcall_client:status().
 
-%% @doc Removes this node from the cluster, for example before it stops. It stays out until `start_link/1' is called
-%% again.
+%% @doc Removes this node from the cluster until `start_link/1' is called again, unless something keeps reconnecting it.
+%% Do not call it before a stop: the node needs its peers to hand over its state.
 -spec leave() -> ok.
 leave() ->
     rollcall_root:leave().

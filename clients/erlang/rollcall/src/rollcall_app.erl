@@ -14,9 +14,9 @@ start(_, _) ->
 
 %% The user's applications have stopped by now, and `ssl' is still running.
 stop(_) ->
-    case init:get_status() of
-        {stopping, _} -> rollcall_root:shut_down();
-        _ -> ok
+    case rollcall_intents:is_stopping() of
+        true -> rollcall_root:shut_down();
+        false -> ok
     end.
 
 init([]) ->

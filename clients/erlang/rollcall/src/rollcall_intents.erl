@@ -11,7 +11,8 @@
 %% a crash. The node keeps its connections for the applications that stop later, and its peers keep dialling it.
 -module(rollcall_intents).
 
--export([announce/2, announce_leave/0, announce_shutdown/0, acknowledge/1]).
+-export([announce/2, announce_leave/0, acknowledge/1]).
+-export([is_stopping/0, announce_shutdown/0, start_placeholder/0]).
 -export([record/3, has_left/3, leave_notices/2, leavers/1, has_restarted/1]).
 -export_type([intents/0, notice/0]).
 
@@ -35,12 +36,32 @@ announce_leave() ->
     announce(leaves, Nodes),
     await_acks(Nodes).
 
-%% Sends nothing if only the client stops, or if a crashed application halts the node.
+%% Whether the node is shutting down. It is not if only the client stops, or if a crashed application halts the node.
+-spec is_stopping() -> boolean().
+is_stopping() ->
+    element(1, init:get_status()) =:= stopping.
+
 -spec announce_shutdown() -> ok.
 announce_shutdown() ->
-    Nodes = [Node || {stopping, _} <- [init:get_status()], Node <- nodes(connected)],
+    Nodes = [Node || is_stopping(), Node <- nodes(connected)],
     [send({rollcall_agent, Node}, {node_stopping, self()}) || Node <- Nodes],
     await_acks(Nodes).
+
+%% Takes over the client's name until the node ends, because agents and older clients evict a node without it. Also
+%% announces the shutdown to each peer that connects later.
+-spec start_placeholder() -> term().
+start_placeholder() ->
+    Pid = proc_lib:spawn(fun placeholder/0),
+    %% An application that has stopped kills the processes that have its group leader.
+    group_leader(whereis(init), Pid),
+    register(rollcall_agent, Pid).
+
+placeholder() ->
+    receive
+        {says, _, _, Sender} when is_pid(Sender) -> send(Sender, {node_stopping, self()});
+        _ -> ok
+    end,
+    placeholder().
 
 -spec acknowledge(pid()) -> term().
 acknowledge(Sender) ->

@@ -126,7 +126,9 @@ log_unlisted(Listed) ->
         [node(), [[" against the listed ones, such as ", Name] || Name <- lists:sublist(Listed, 1)]]
     ).
 
--spec evicted({node(), Reason :: binary()}, ok | rollcall_http:error(), level(), report()) -> report().
+-spec evicted({node(), Reason :: binary()}, ok | stopping | rollcall_http:error(), level(), report()) -> report().
+evicted({Node, _}, stopping, _, Report) ->
+    succeeded({evict, Node}, Report);
 evicted({Node, Reason}, ok, _, Report) ->
     ?LOG_WARNING("rollcall: removed ~ts from the cluster (~ts)", [Node, Reason]),
     rollcall_events:emit([disconnect_node, ok], #{}, #{node => Node, reason => Reason}),

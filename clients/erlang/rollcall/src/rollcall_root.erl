@@ -232,10 +232,11 @@ stop_child(Module, #root{children = Children} = Root) ->
     end,
     set_children(lists:keydelete(Module, #child.module, Children), Root).
 
-%% The child of a root that was killed may still have its name. A sidecar's process has one of these names too.
+%% A child or the placeholder of an earlier root may still have its name. A sidecar's process has one of them too.
 stop_orphan(Name) ->
     Pid = whereis(Name),
-    case is_pid(Pid) andalso lists:member(element(1, proc_lib:translate_initial_call(Pid)), ?CHILDREN) of
+    Modules = [rollcall_intents | ?CHILDREN],
+    case is_pid(Pid) andalso lists:member(element(1, proc_lib:translate_initial_call(Pid)), Modules) of
         true -> stop(Pid, kill);
         false -> ok
     end.
@@ -252,6 +253,10 @@ stop(Pid, Reason) ->
 
 shut_down(#root{config = #{http := Http}, phase = Phase} = Root) ->
     Stopped = stop_child(rollcall_client, stop_child(rollcall_lease, Root)),
+    case rollcall_intents:is_stopping() andalso whereis(rollcall_agent) of
+        undefined -> rollcall_intents:start_placeholder();
+        _ -> ok
+    end,
     case rollcall_job:isolate(?SHUTDOWN, fun() -> finish(Phase, Http) end) of
         {ok, ok} -> ok;
         {error, Cause} -> ?LOG_NOTICE("rollcall: stopping before the function or on_event has responded (~ts)", [Cause])
