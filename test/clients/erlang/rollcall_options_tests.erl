@@ -5,8 +5,9 @@ ordinary_forms_give_the_same_value_test_() ->
     Table = [
         {url, "https://a.test", [<<"https://a.test\n">>, " https://a.test/\r\n", <<16#FEFF/utf8, "HTTPS://a.test">>]},
         {topology, "web", [web, <<"web\n">>, "web "]},
+        {topology, "ignore", [ignore]},
         {cacertfile, "/ca.pem", [<<"/ca.pem\n">>]},
-        {cacertfile, none, [nil, undefined, false, <<" ">>]},
+        {cacertfile, none, [nil, ignore, undefined, false, <<" ">>]},
         {join_timeout, 100, [100, <<"100\n">>]},
         {register, true, [true, <<"true">>]},
         {register, #{}, [[{ttl, nil}, {meta, []}], #{unknown => 1}]},
@@ -21,7 +22,8 @@ ordinary_forms_give_the_same_value_test_() ->
     [?_assertMatch({ok, #{Key := Value}}, check(Key, Form)) || {Key, Value, Forms} <- Table, Form <- Forms].
 
 an_unset_url_starts_no_client_test_() ->
-    [?_assertEqual(none, rollcall_options:check([{url, Url}, {topology, nil}])) || Url <- [nil, false, "", <<"\n">>]].
+    Keywords = [[{url, Url}, {topology, nil}] || Url <- [nil, ignore, false, "", <<"\n">>]],
+    [?_assertEqual(none, rollcall_options:check(Options)) || Options <- [nil, ignore | Keywords]].
 
 the_token_fun_is_not_called_at_the_start_test() ->
     {ok, #{token := Read}} = check(token, fun() -> error(vault_is_down) end),

@@ -8,6 +8,7 @@
 -export_type([options/0, status/0]).
 
 -type text() :: unicode:chardata() | atom().
+-type unset() :: nil | ignore | undefined | none.
 -type labels() :: #{text() => text() | number()} | [{text(), text() | number()}].
 -type registration() :: #{ttl => pos_integer(), meta => labels()} | [{ttl, pos_integer()} | {meta, labels()}].
 -type options() :: #{
@@ -51,14 +52,14 @@
 }.
 
 %% @doc Returns the child spec for a supervisor. In Elixir, `{:rollcall, url: ..., topology: ...}' is a child.
--spec child_spec(options() | [{atom(), term()}]) -> supervisor:child_spec().
+-spec child_spec(options() | [{atom(), term()}] | unset()) -> supervisor:child_spec().
 child_spec(Options) ->
     #{id => ?MODULE, start => {?MODULE, start_link, [Options]}}.
 
 %% @doc Starts the client, and waits until the node has joined, for `join_timeout' at most. It never fails because of
 %% the function. Returns `ignore' if the node is not distributed or there is no `url', so that the same code runs in
 %% development. Options that can never work give `{error, {rollcall, Message}}'.
--spec start_link(options() | [{atom(), term()}]) -> {ok, pid()} | ignore | {error, term()}.
+-spec start_link(options() | [{atom(), term()}] | unset()) -> {ok, pid()} | ignore | {error, term()}.
 start_link(Options) ->
     rollcall_root:start_link(Options).
 

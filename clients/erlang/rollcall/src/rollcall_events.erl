@@ -17,8 +17,10 @@ start_link(#{on_event := none}) ->
 start_link(#{on_event := Handler}) ->
     gen_server:start_link({local, ?MODULE}, ?MODULE, Handler, [{hibernate_after, 1000}]).
 
+%% Adds a `count' to the measurements, because a counter of Telemetry.Metrics needs one.
 -spec emit([atom()], map(), map()) -> ok.
-emit(Event, Measurements, Metadata) ->
+emit(Event, Given, Metadata) ->
+    Measurements = Given#{count => 1},
     Pid = whereis(?MODULE),
     case is_pid(Pid) andalso process_info(Pid, message_queue_len) of
         {_, Length} when Length < ?MAX_QUEUE -> gen_server:cast(Pid, {[rollcall | Event], Measurements, Metadata});

@@ -16,12 +16,15 @@
     proxy => none,
     on_event => none
 }).
+-define(IS_UNSET(Value), (Value =:= undefined orelse Value =:= nil orelse Value =:= none orelse Value =:= ignore)).
 %% Text from a file may have a byte order mark and a line break, and pasted text a no-break space.
 -define(BLANKS, [16#FEFF, 16#A0, $\s, $\t, $\r, $\n, "\r\n"]).
 
 %% Returns the options with defaults filled in and all text as trimmed strings, or `none' without a url. The token
 %% becomes a fun, which is not called here.
 -spec check(term()) -> {ok, map()} | none | {error, unicode:chardata()}.
+check(Unset) when ?IS_UNSET(Unset) ->
+    none;
 check(Options) ->
     try map(Options) of
         Map -> check_keys(maps:filter(fun is_set/2, Map))
@@ -49,7 +52,9 @@ check_keys(Given) ->
 
 %% These are what programs get for an unset environment variable. `os:getenv/1' returns `false'.
 is_set(Key, false) -> not lists:member(Key, [url, token, join_timeout, cacertfile, proxy, on_event, ttl]);
-is_set(_, Value) when is_atom(Value) -> not lists:member(Value, [undefined, nil, none]);
+%% A topology may have this name.
+is_set(topology, ignore) -> true;
+is_set(_, Value) when is_atom(Value) -> not ?IS_UNSET(Value);
 is_set(proxy, {{Host, _}, _}) -> is_set(proxy, Host);
 is_set(_, Value) -> to_text(Value) =/= {ok, ""}.
 

@@ -4,7 +4,7 @@
 %% ready after ?OUTAGE in which the function or a source is down, unless something points at the node itself.
 -module(rollcall_readiness).
 
--export([new/0, record/4, verdict/3, is_ready/0, set_ready/1]).
+-export([new/0, record/4, verdict/3, is_ready/0, set_ready/1, set_standalone/1]).
 -export_type([readiness/0]).
 
 %% As long as the probe for a controller waits, in agent/docs/boot.md.
@@ -47,8 +47,13 @@ verdict(World, View, _) ->
 %% The flag outlasts every process of the client. Replacing an atom in `persistent_term' causes no garbage collection.
 -spec is_ready() -> boolean().
 is_ready() ->
-    persistent_term:get(?MODULE, false).
+    persistent_term:get(?MODULE, false) =/= false.
 
 -spec set_ready(boolean()) -> ok.
 set_ready(IsReady) ->
     persistent_term:put(?MODULE, IsReady).
+
+%% A node with neither distribution nor a URL has no cluster to wait for. That ends if it is started with either.
+-spec set_standalone(boolean()) -> ok.
+set_standalone(true) -> persistent_term:put(?MODULE, standalone);
+set_standalone(false) -> set_ready(persistent_term:get(?MODULE, false) =:= true).

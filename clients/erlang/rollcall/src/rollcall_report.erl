@@ -3,6 +3,7 @@
 
 -export([new/0, troubles/2, is_failing/2, is_shared/1, call_failed/4, planned/2, succeeded/2, retain/2]).
 -export([dialled/3, dial_failed/4, evicted/4, leave_undone/1, undone_error/1, duplicate/2, sync/2, check_listing/2]).
+-export([log_arrivals/3, disconnected/2]).
 -export_type([report/0]).
 -include_lib("kernel/include/logger.hrl").
 
@@ -14,6 +15,8 @@
     failures = #{} :: #{binary() => binary()},
     %% How many entries of the sources the last plan skipped.
     skipped = 0 :: non_neg_integer(),
+    %% The connected peers whose arrival has been logged.
+    arrived = [] :: [node()],
     is_listed = true :: boolean()
 }).
 -opaque report() :: #report{}.
@@ -73,10 +76,20 @@ failed(Subject, {_, Code, Text}, Level, #report{errors = Errors} = Report) ->
             Report#report{errors = Errors#{Subject => {Code, Message, Now, Level}}}
     end.
 
+%% Logs each connection to a peer once. A node that has dialled this one may turn out to be a peer only later.
+-spec log_arrivals(Connected :: [node()], rollcall_view:view(), report()) -> report().
+log_arrivals(Connected, View, #report{arrived = Arrived} = Report) ->
+    New = [Node || Node <- Connected -- Arrived, rollcall_view:is_peer(Node, View)],
+    [?LOG_INFO("rollcall: connected to ~ts", [Node]) || Node <- New],
+    Report#report{arrived = New ++ Arrived}.
+
+-spec disconnected(node(), report()) -> report().
+disconnected(Node, #report{arrived = Arrived} = Report) ->
+    Report#report{arrived = Arrived -- [Node]}.
+
 %% Emits the event of a dial that has ended.
 -spec dialled(node(), Duration :: integer(), ok | rollcall_mesh:failure()) -> ok.
 dialled(Node, Duration, ok) ->
-    ?LOG_INFO("rollcall: connected to ~ts", [Node]),
     rollcall_events:emit([connect_node, ok], #{duration => Duration}, #{node => Node});
 dialled(Node, _, {failed, _, _, {error, Code, _}}) ->
     rollcall_events:emit([connect_node, error], #{}, #{node => Node, reason => Code}).

@@ -86,7 +86,9 @@ end_leave() ->
     gen_server:cast(?MODULE, end_leave).
 
 init(Given) ->
-    case rollcall_options:check(Given) of
+    Checked = rollcall_options:check(Given),
+    rollcall_readiness:set_standalone(Checked =:= none andalso not is_alive()),
+    case Checked of
         {ok, _} when node() =:= nonode@nohost ->
             ?LOG_NOTICE("rollcall: this node is not distributed (-name or -sname), so it does not join a cluster"),
             ignore;
