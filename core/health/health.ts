@@ -16,6 +16,7 @@ import {
   describeFaults,
   describeHangingSyncs,
   describeOutside,
+  describeSilent,
   type UnknownCode,
   type HealthReason,
 } from './reasons.ts'
@@ -99,8 +100,10 @@ export function deriveHealth(input: HealthInput): Health {
     duplicateOf?.(node)?.lasting ? 'lasting' : 'recent',
   )
   const allGaps = gapsOf(names, current, deployLagMs(input.periodMs))
-  // The name explains these gaps, and its report may be from either node.
-  const gaps = allGaps.filter(({ from, to }) => !duplicates.has(from) && !duplicates.has(to))
+  const silent = new Set([...current.values()].flatMap((reporter) => reporter.silent ?? []))
+  // These nodes explain their gaps. The report of a duplicate name may also be from either node.
+  const explained = new Set([...duplicates, ...silent])
+  const gaps = allGaps.filter(({ from, to }) => !explained.has(from) && !explained.has(to))
   const confirmed = gaps.filter(({ isFault }) => isFault)
   const faults = faultsOf(names, current, confirmed)
   const outside = findOutside(up, input.hosts)
@@ -113,6 +116,7 @@ export function deriveHealth(input: HealthInput): Health {
     ...describeOutside(stranded),
     ...describeDuplicates(lasting, true),
     ...describeFaults(faults, confirmed),
+    ...describeSilent([...silent].sort()),
     ...describeHangingSyncs(faults.reporters),
   ]
   const faulty = new Set(faultReasons.flatMap(({ nodes }) => nodes))
@@ -172,7 +176,7 @@ function reportersOf(names: ReadonlySet<NodeName>, { reportOf, isPartial, now }:
     const kept = reportOf(node)
     // After the clock was set back, a report from the future would count for too long.
     if (kept === undefined || Math.abs(now - kept.report.at) > kept.until - kept.report.at) continue
-    const { version, connected, expected, missing, firstPeer, unsynced, at, since } = kept.report
+    const { version, connected, expected, missing, firstPeer, unsynced, silent, at, since } = kept.report
     const partial = isPartial || kept.report.partial
     const namesAll = connected + missing.length >= expected
     const expectsAll = !partial && expected >= names.size - 1
@@ -183,6 +187,7 @@ function reportersOf(names: ReadonlySet<NodeName>, { reportOf, isPartial, now }:
       missing,
       firstPeer,
       unsynced,
+      silent,
       at,
       since,
       partial,
@@ -215,7 +220,7 @@ function findUnknown(names: ReadonlySet<NodeName>, findings: Findings): Map<Node
     if (faulty.has(node) || unknown.has(node)) continue
     const reporter = reporters.get(node)
     if (reporter === undefined) unknown.set(node, reportOf(node) ? 'old_report' : 'no_report')
-    else if (reporter.unsynced) unknown.set(node, 'pending')
+    else if (reporter.unsynced && !reporter.silent?.length) unknown.set(node, 'pending')
     else if (!reporter.namesAll && !placed.has(node)) unknown.set(node, 'incomplete_report')
   }
   // All nodes lack a member that they have yet to hear of, so they are named only if that member is not.

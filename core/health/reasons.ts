@@ -122,10 +122,17 @@ export function describeOutside(outside: readonly OutsideNode[]): HealthReason[]
   return [{ code: 'outside_hosts', message: describeOutsideHosts(outside), nodes: outside.map(({ node }) => node) }]
 }
 
-/** Describes the nodes whose sync still hangs, although they have gained no peer since they first said so. */
+/** Describes the nodes that respond to nobody, although OTP has not dropped them yet. No source need list them. */
+export function describeSilent(nodes: readonly NodeName[]): HealthReason[] {
+  if (nodes.length === 0) return []
+  const fact = `${listNames(nodes)} ${nodes.length === 1 ? 'does' : 'do'} not respond`
+  return [{ code: 'node_out', message: `${fact}, so global cannot sync until net_ticktime has passed.`, nodes }]
+}
+
+/** Describes the nodes whose sync hangs for no known reason, and that have gained no peer since they first said so. */
 export function describeHangingSyncs(reporters: ReadonlyMap<NodeName, Reporter>): HealthReason[] {
-  const nodes = [...reporters].flatMap(([node, { unsynced, at, since }]) =>
-    unsynced && at - since >= CONFIRM_MS ? node : [],
+  const nodes = [...reporters].flatMap(([node, { unsynced, silent, at, since }]) =>
+    unsynced && !silent?.length && at - since >= CONFIRM_MS ? node : [],
   )
   return nodes.length === 0 ? [] : [{ code: 'not_joined', message: describeUnsynced(nodes), nodes }]
 }

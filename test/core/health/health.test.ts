@@ -333,3 +333,19 @@ it('a node whose sync hangs is unknown, and degraded if its next report says so 
   cluster.run(0, WHOLE)
   assert.deepEqual(cluster.verdict(), ['connected'])
 })
+
+it('a sync that waits for a silent node is the fault of that node, listed or not', () => {
+  const reports = [
+    { ...reportOf(C, THREE, WHOLE), silent: ['app@unlisted'] },
+    { ...reportOf(C, THREE, WHOLE), connected: 1, missing: [{ node: B, unexpected: true }], silent: [B] },
+  ]
+  for (const report of reports) {
+    const cluster = createCluster(THREE)
+    cluster.run(10, WHOLE)
+    cluster.send(C, { ...report, unsynced: true })
+    cluster.pass(5_000)
+    cluster.send(C, { ...report, unsynced: true })
+    assert.deepEqual(cluster.verdict(), ['degraded', `node_out ${report.silent[0]}`])
+    assert.equal(cluster.health().members.at(-1).status, 'connected')
+  }
+})

@@ -114,14 +114,17 @@ duplicate_error() ->
     {error, duplicate_name, io_lib:format(Format, [node()])}.
 
 %% Records whether `global:sync/0' hangs.
--spec sync(hangs | ended, report()) -> report().
-sync(hangs, Report) ->
+-spec sync({hangs, Silent :: [node()]} | ended, report()) -> report().
+sync({hangs, [Node | _]}, Report) ->
+    Format = "~ts does not respond, so global:sync waits until its peers drop it, after net_ticktime. Check its host.",
+    failed({sync, node()}, {error, node_silent, io_lib:format(Format, [Node])}, warning, Report);
+sync({hangs, []}, Report) ->
     Message =
         "This node is connected, but has not joined, because global:sync has not ended. Check whether a member is "
         "dead, hangs, or is a visible node without global. If none is, restart this node.",
     failed({sync, node()}, {error, not_joined, Message}, warning, Report);
 sync(ended, Report) ->
-    ?LOG_NOTICE("rollcall: global:sync has ended"),
+    [?LOG_NOTICE("rollcall: global:sync has ended") || is_failing({sync, node()}, Report)],
     succeeded({sync, node()}, Report).
 
 %% Logs that no source lists this node. That is normal in a deploy, and may be intended.

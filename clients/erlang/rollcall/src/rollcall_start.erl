@@ -1,9 +1,12 @@
 %% @private Watches a node until it has joined.
 %%
 %% The client gets `{Pid, {settled, Peers}}' whenever the dials are over and `global' is synced. It stops this job
-%% once those peers are enough (`rollcall_peers:check_join/3'). It gets `{Pid, {unjoined, Message}}' if the application
-%% should not wait any longer for a member that seems to be dead. A dead node cannot be told from a slow one, so each
-%% wait is a share of `join_timeout'. It gets `{Pid, {sync, hangs}}' when a sync is overdue, and `ended' after that.
+%% once those peers are enough (`rollcall_peers:check_join/3'). A dead node cannot be told from a slow one, so each wait
+%% is a share of `join_timeout'.
+%%
+%% `global' cannot sync until a silent node has timed out, which takes `net_ticktime'. Meanwhile the client gets
+%% `{Pid, {silent, Nodes, Peers}}', with `incomplete' for the peers while this node lacks a running member. It gets
+%% `{Pid, {sync, {hangs, SilentNodes}}}' while a sync is overdue, and `ended' after that.
 -module(rollcall_start).
 
 -export([start_link/1, planned/3]).
@@ -13,12 +16,13 @@
 -define(LATE_TICK, 1000).
 %% The longest wait for one node that may be dead, however long `join_timeout' is.
 -define(MAX_WAIT, 5000).
+%% The shortest time after which a node counts as silent, however short `join_timeout' is.
+-define(MIN_SILENCE, 1000).
 %% When a sync is taken to hang, as in core/health/unsynced.ts.
 -define(SYNC_OVERDUE, 10000).
 
 -record(start, {
     client :: pid(),
-    watcher :: pid() | undefined,
     timeout :: pos_integer(),
     began_at :: integer(),
     %% When the plan last changed, a connection came up, or a slow sync ended.
@@ -32,7 +36,7 @@ start_link(Timeout) ->
     rollcall_job:start(fun() ->
         monitor(process, Start#start.client),
         ok = net_kernel:monitor_nodes(true),
-        watch(Start#start{watcher = self()})
+        watch(Start)
     end).
 
 %% Passes on a plan whose dials have begun. If it is not complete, other nodes may run although it lists none.
@@ -80,9 +84,11 @@ is_settled(Peers, Start) ->
 connections() ->
     lists:sort(nodes(visible, #{connection_id => true})).
 
-peers(#start{plan = Plan}) ->
-    Hidden = [Node || {Listed, _} <- [Plan], Node <- nodes(hidden), lists:member(atom_to_binary(Node), Listed)],
-    lists:sort(nodes() ++ Hidden).
+peers(Start) ->
+    lists:sort(nodes() ++ [Node || Node <- nodes(hidden), is_listed(Node, Start)]).
+
+is_listed(_, #start{plan = none}) -> false;
+is_listed(Node, #start{plan = {Listed, _}}) -> lists:member(atom_to_binary(Node), Listed).
 
 are_dials_over(Peers, #start{timeout = Timeout, changed_at = ChangedAt, plan = Plan}) ->
     Quiet = now_ms() - ChangedAt,
@@ -103,7 +109,7 @@ sync([Peer | _], #start{changed_at = ChangedAt} = Start) ->
     case application:get_env(kernel, connect_all, true) of
         true ->
             BeganAt = now_ms(),
-            await_sync(Peer, Start),
+            await_sync(Start),
             %% `global' dials those only after the sync, so the wait begins again after a slow one.
             WasSlow = now_ms() - BeganAt > ?TICK,
             [self() ! synced || WasSlow],
@@ -113,28 +119,55 @@ sync([Peer | _], #start{changed_at = ChangedAt} = Start) ->
             true
     end.
 
-await_sync(Peer, #start{client = Client} = Start) ->
-    Sync = fun() -> {ok, global:sync()} end,
-    FindSilent = fun() -> find_silent(Peer, Start) end,
-    Job = rollcall_job:start(fun() -> rollcall_job:race(Sync, FindSilent, response_time(Start) div 2) end),
-    receive
-        {job, Job, _} -> ok
-    after ?SYNC_OVERDUE ->
-        Client ! {self(), {sync, hangs}},
-        receive
-            {job, Job, _} -> Client ! {self(), {sync, ended}}
-        end
-    end,
-    rollcall_job:stop(Job).
+await_sync(#start{client = Client} = Start) ->
+    Watcher = self(),
+    OverdueAt = now_ms() + ?SYNC_OVERDUE,
+    Job = rollcall_job:start(fun() ->
+        timer:sleep(response_time(Start) div 2),
+        watch_sync(fun(Progress) -> Client ! {Watcher, Progress} end, OverdueAt, Start)
+    end),
+    global:sync(),
+    rollcall_job:stop(Job),
+    [Client ! {Watcher, {sync, ended}} || now_ms() >= OverdueAt].
 
-%% `global' cannot sync until a silent member has timed out, which takes `net_ticktime'.
-find_silent(Peer, Start) ->
-    Ping = {rpc, multicall, [erlang, node, [], response_time(Start)]},
-    Failed = [Node || {ok, {_, Nodes}} <- [call(Peer, Ping, Start)], Node <- Nodes],
-    %% A node that has just stopped is not connected any more.
+%% Runs until the sync ends, because a member can die at any time.
+watch_sync(Tell, OverdueAt, Start) ->
+    {Silent, Peers} = survey(Start),
+    [Tell({silent, Silent, Peers}) || Silent =/= []],
+    [Tell({sync, {hangs, Silent}}) || now_ms() >= OverdueAt],
+    timer:sleep(?LATE_TICK),
+    watch_sync(Tell, OverdueAt, Start).
+
+%% Finds the nodes that respond neither to this node nor to a peer. Only the peer can tell them from a firewall.
+survey(Start) ->
+    case [Node || {Node, {ok, _}} <- ping(node(), nodes(), Start)] of
+        [] -> {[], incomplete};
+        Responding -> survey(Responding, Start)
+    end.
+
+survey([Peer | _] = Responding, Start) ->
+    Replies = ping(Peer, peers_of(Peer, Start) -- [node() | Responding], Start),
+    %% The peer itself must still respond, and a node that has just stopped is not connected to it any more.
     Connected = peers_of(Peer, Start),
-    Silent = [Node || Node <- Failed, lists:member(Node, Connected)],
-    [give_up(io_lib:format("global cannot sync while ~ts does not respond", [Node]), Start) || Node <- Silent].
+    Silent = lists:sort([Node || {Node, {error, down}} <- Replies, lists:member(Node, Connected)]),
+    %% A guest, such as a remote shell, is not listed and has no client or agent.
+    Guests = [Node || {Node, {ok, undefined}} <- Replies, not is_listed(Node, Start)],
+    Peers = peers(Start) -- Silent,
+    Missing = Connected -- [node() | Peers ++ Silent ++ Guests],
+    case Missing =:= [] andalso are_dials_over(Peers, Start) of
+        true -> {Silent, Peers};
+        false -> {Silent, incomplete}
+    end.
+
+%% Makes `From' ask each node for its client. The time is limited here, because `From' blocks beyond any timeout of its
+%% own once an application has filled the buffer of its connection to a dead node.
+ping(From, Nodes, Start) ->
+    Timeout = max(response_time(Start), ?MIN_SILENCE),
+    Ping = fun(Node) ->
+        Call = {erpc, call, [Node, erlang, whereis, [rollcall_agent], 2 * Timeout]},
+        {Node, rollcall_group:call(rollcall_group:own(), From, Call, Timeout)}
+    end,
+    rollcall_job:map(Ping, Nodes).
 
 peers_of(Peer, Start) ->
     [Node || {ok, Nodes} <- [call(Peer, {erlang, nodes, []}, Start)], Node <- Nodes].
@@ -144,9 +177,6 @@ call(Peer, Function, Start) ->
 
 response_time(#start{timeout = Timeout}) ->
     min(Timeout div 5, ?MAX_WAIT).
-
-give_up(Reason, #start{client = Client, watcher = Watcher}) ->
-    Client ! {Watcher, {unjoined, Reason}}.
 
 now_ms() ->
     erlang:monotonic_time(millisecond).

@@ -4,7 +4,7 @@
 %% with a delay asks the client for another plan after that time.
 -module(rollcall_startup).
 
--export([new/1, watch/1, left/1, is_joined/1, is_busy/1, note_sync/2, is_unsynced/1]).
+-export([new/1, watch/1, left/1, is_joined/1, is_busy/1, note_sync/2, is_unsynced/1, silent/1]).
 -export([plan_requested/1, planned/4, plan_failed/4, registered/3, registration_failed/3]).
 -export([check_join/3, check_ready/3]).
 -export_type([startup/0]).
@@ -17,8 +17,9 @@
     phase = out :: out | {joining, pid()} | joined,
     %% Two nodes that start together could each get a plan without the other, unless they have registered before it.
     registration :: pending | after_plan | before_plan,
-    %% The rollcall_start whose sync hangs.
+    %% The rollcall_start whose sync hangs, and the nodes that it waits for, if it knows them.
     unsynced = none :: pid() | none,
+    silent = [] :: [node()],
     is_planning = false :: boolean(),
     readiness = rollcall_readiness:new() :: rollcall_readiness:readiness()
 }).
@@ -59,14 +60,18 @@ is_busy(#startup{phase = Phase}) ->
         Dials -> Dials > 0 andalso Phase =/= joined
     end.
 
--spec note_sync({pid(), {sync, hangs | ended}}, startup()) -> startup().
-note_sync({Pid, {sync, hangs}}, Startup) -> Startup#startup{unsynced = Pid};
+-spec note_sync({pid(), {sync, {hangs, Silent :: [node()]} | ended}}, startup()) -> startup().
+note_sync({Pid, {sync, {hangs, Silent}}}, Startup) -> Startup#startup{unsynced = Pid, silent = Silent};
 note_sync({_, {sync, ended}}, Startup) -> Startup#startup{unsynced = none}.
 
 %% Whether `global:sync/0' hangs.
 -spec is_unsynced(startup()) -> boolean().
 is_unsynced(#startup{phase = Phase, unsynced = Pid}) ->
     Phase =:= {joining, Pid}.
+
+-spec silent(startup()) -> [node()].
+silent(#startup{silent = Silent} = Startup) ->
+    [Node || is_unsynced(Startup), Node <- Silent].
 
 %% The calls to the function
 
@@ -127,12 +132,16 @@ record(Call, Outcome, Now, #startup{readiness = Readiness} = Startup) ->
 %% Verdicts
 
 %% Handles a message of rollcall_start.
--spec check_join({pid(), {settled, [node()]} | {unjoined, iodata()}}, rollcall_view:view(), startup()) ->
-    {joined, startup()} | unchanged.
+-spec check_join({pid(), Progress}, rollcall_view:view(), startup()) -> {joined, startup()} | unchanged when
+    Progress :: {settled, [node()]} | {silent, [node(), ...], Peers :: [node()] | incomplete}.
 check_join({Pid, {settled, Nodes}}, View, #startup{phase = {joining, Pid}} = Startup) ->
     conclude(rollcall_view:check_join(Nodes, View), Startup);
-check_join({Pid, Unjoined}, _, #startup{phase = {joining, Pid}} = Startup) ->
-    conclude(Unjoined, Startup);
+check_join({Pid, {silent, [Node | _], Peers}}, View, #startup{phase = {joining, Pid}} = Startup) ->
+    case Peers =/= incomplete andalso rollcall_view:check_join(Peers, View) of
+        joined -> rollcall_readiness:set_ready(true);
+        _ -> ok
+    end,
+    conclude({unjoined, io_lib:format("global cannot sync while ~ts does not respond", [Node])}, Startup);
 check_join(_, _, _) ->
     unchanged.
 
