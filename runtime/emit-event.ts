@@ -21,7 +21,6 @@ export type ComponentEventType =
   | 'cookie_changed'
   | 'cookie_unreadable'
   | 'epmd_limited'
-  | 'eviction_undone'
   | 'leave_not_announced'
   | 'node_ignored'
   | 'partition_healed'

@@ -7,7 +7,7 @@ import { type Role, roleOf } from '../state/role.ts'
 import type { Distribution } from './distribution.ts'
 import type { Driver } from './driver.ts'
 import { DROP_LOG, type WithDropLog } from './erlang/drop-log.ts'
-import type { ConnectionReport } from '../state/inputs.ts'
+import type { ConnectionReport, LeaveCause } from '../state/inputs.ts'
 
 /** The key under which a sidecar names its node while `global:sync` hangs. A user's distribution cannot have it. */
 export const UNSYNCED: unique symbol = Symbol('unsynced')
@@ -15,6 +15,14 @@ export const UNSYNCED: unique symbol = Symbol('unsynced')
 /** A distribution that checks its node's `global`. */
 export interface WithSyncCheck {
   readonly [UNSYNCED]?: () => NodeName[]
+}
+
+/** The key of a sidecar's own `leave`, which also takes the cause. */
+export const LEAVE: unique symbol = Symbol('leave')
+
+/** A distribution that repeats a leave by itself. */
+export interface WithLeaveCause {
+  readonly [LEAVE]?: (members: readonly NodeName[], cause: LeaveCause) => Promise<void>
 }
 
 const NO_NODES: ReadonlySet<NodeName> = new Set()
@@ -28,7 +36,7 @@ export function roleFor(
 }
 
 /** Wraps a distribution. Its members are looked up at each call, because a program may replace them. */
-export function driverOf(distribution: Distribution & WithDropLog & WithSyncCheck, { kind }: Role): Driver {
+export function driverOf(distribution: Distribution & WithDropLog & WithSyncCheck & WithLeaveCause, { kind }: Role): Driver {
   const { self } = distribution
 
   async function list(): Promise<NodeName[]> {
@@ -99,7 +107,7 @@ export function driverOf(distribution: Distribution & WithDropLog & WithSyncChec
     address: () => distribution.address,
     incarnation: () => distribution.life?.(),
     askIncarnation: () => list().then(() => distribution.life?.()),
-    leave: (members) => distribution.leave(members),
+    leave: (members, cause) => distribution[LEAVE]?.(members, cause) ?? distribution.leave(members),
     stay: async () => await distribution.stay?.(),
   }
 }

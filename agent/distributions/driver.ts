@@ -4,7 +4,7 @@
 import type { HostPort } from '../../core/common/host-port.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { BootRules, Distribution, PairProbe } from './distribution.ts'
-import type { ConnectionReport, PlannedMembers } from '../state/inputs.ts'
+import type { ConnectionReport, LeaveCause, PlannedMembers } from '../state/inputs.ts'
 
 /** Controls the connections of one node, or of a whole cluster. */
 export type Driver = NodeDriver | ClusterDriver
@@ -36,7 +36,7 @@ export interface NodeDriver extends BaseDriver {
   /** As `incarnation`, after reaching the node. Rejects if it is down. */
   askIncarnation(): Promise<number | undefined>
   /** Takes the node out of the cluster. `members` are the connected nodes that belong to it. */
-  leave(members: readonly NodeName[]): Promise<void>
+  leave(members: readonly NodeName[], cause: LeaveCause): Promise<void>
   /** Lets peers connect to the node again after `leave`. Never rejects. */
   stay(): Promise<void>
 }

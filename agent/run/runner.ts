@@ -122,7 +122,7 @@ export function createRunner(initial: Config, { clock, signal, events, ...settin
         return whenEnded(announceLeave(effect.timeoutMs, opened), () => post({ type: 'announced' }))
       case 'leave': {
         const limit = { ms: effect.timeoutMs, signal, clock, expected: 'the node to leave the cluster' }
-        const leave = withDeadline(() => nodeDriver(opened).leave(effect.members), limit)
+        const leave = withDeadline(() => nodeDriver(opened).leave(effect.members, effect.cause), limit)
         return whenEnded(leave, (failure) => post({ type: 'left', failure }))
       }
       case 'stay':

@@ -3,6 +3,7 @@ import { backoffMs } from '../../core/common/backoff.ts'
 import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import { traitsOf } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
+import { countDisconnect, countReconnect, forgetReconnects } from './disconnects.ts'
 import { describeDrop, type Drop, recordDrop } from './drops.ts'
 import type { ConnectionReport, ListPurpose, Thrown } from './inputs.ts'
 import { isMember, membersOf } from './members.ts'
@@ -38,7 +39,10 @@ export function recordList(
   recordFault(state, result.stale, turn)
   emitConnectionChanges(state, turn, result.drops)
   // The peers are not to blame for the connections that ended with this node.
-  if (hasRestarted) state.connections.drops.byNode.clear()
+  if (hasRestarted) {
+    state.connections.drops.byNode.clear()
+    forgetReconnects(state)
+  }
   emitSilence(state, result, turn)
   return result
 }
@@ -64,6 +68,7 @@ export function emitConnectionChanges(state: AgentState, turn: Turn, drops?: Con
   for (const node of links) {
     if (reportedUp.has(node) || !isMember(planState, node)) continue
     reportedUp.add(node)
+    countReconnect(state, node, turn)
     emit(turn, { type: 'nodeup', node, message: turn.role.words.nodeup })
   }
   for (const node of reportedUp) {
@@ -82,6 +87,7 @@ function emitNodedown(state: AgentState, { node, drop }: { node: NodeName; drop:
     membersOf(state.planState, name).includes(node),
   )
   reportedUp.delete(node)
+  countDisconnect(state, node, turn)
   recordDrop(drops, node, { drop: drop ?? { reason: 'unknown' }, topologies, isExpected, now: turn.now })
   const { nodedown } = turn.role.words
   if (drop === undefined) emit(turn, { type: 'nodedown', node, message: nodedown })

@@ -3,6 +3,8 @@ import { describeError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Plan } from '../../core/plan/types.ts'
 import type { Thrown } from './inputs.ts'
+import { isMember, listedNodes } from './members.ts'
+import { afterConnect, afterDisconnect, describeUndone, mustStay, NO_RECONNECTS, RECONNECT_WINDOW_MS } from './reconnects.ts'
 import { type AgentState, emit, type Turn } from './state.ts'
 
 const DISCONNECT_TIMEOUT_MS = 10_000
@@ -11,17 +13,59 @@ const DISCONNECT_TIMEOUT_MS = 10_000
 const DISCONNECT_RETRY = { minMs: 1_000, baseMs: 5_000, maxMs: 60_000 }
 
 /** Starts those of the disconnects that are neither running nor waiting for their next attempt. Forgets the attempts for all other nodes. */
-export function applyDisconnects({ disconnects }: AgentState, planned: Plan['disconnect'], turn: Turn): void {
-  const { running, results } = disconnects
+export function applyDisconnects(state: AgentState, planned: Plan['disconnect'], turn: Turn): void {
+  const { running, results, reconnects } = state.disconnects
+  forgetListed(state)
   const unwanted = new Set(planned.map(({ node }) => node))
   for (const node of results.keys()) if (!unwanted.has(node)) results.delete(node)
   for (const { node, reason } of planned) {
     const last = results.get(node)
     const before = last?.reason === reason ? last : undefined
     if (running.has(node) || (before !== undefined && turn.now < before.retryAt)) continue
+    const undone = reconnects.get(node) ?? NO_RECONNECTS
+    if (mustStay(undone)) {
+      results.set(node, { reason, attempts: 0, code: 'eviction_undone', retryAt: Infinity })
+      emit(turn, { type: 'eviction_undone', node, message: describeUndone(node) })
+      continue
+    }
+    // Whoever has just reconnected the node may have newer information.
+    if (undone.count > 0 && Math.abs(turn.now - undone.disconnectedAt) < RECONNECT_WINDOW_MS) {
+      results.delete(node)
+      continue
+    }
     running.set(node, { reason, before })
     turn.effects.push({ type: 'disconnect', node, reason, timeoutMs: DISCONNECT_TIMEOUT_MS })
   }
+}
+
+function forgetListed({ planState, disconnects: { reconnects } }: AgentState): void {
+  if (planState === undefined || reconnects.size === 0) return
+  const listed = listedNodes(planState)
+  for (const node of reconnects.keys()) if (listed.has(node) || !isMember(planState, node)) reconnects.delete(node)
+}
+
+/** Counts the end of a member's connection: for this node's own removal if there is one, or else for the member's. */
+export function countDisconnect({ leave, pair, disconnects }: AgentState, node: NodeName, { now }: Turn): void {
+  if (leave.removal.phase === 'in') {
+    const before = disconnects.reconnects.get(node) ?? NO_RECONNECTS
+    disconnects.reconnects.set(node, afterDisconnect(before, [node], now))
+  } else if (!pair.isOut) {
+    leave.reconnects = afterDisconnect(leave.reconnects, [node], now)
+  }
+}
+
+/** Counts a member's new connection. */
+export function countReconnect({ leave, disconnects }: AgentState, node: NodeName, { now }: Turn): void {
+  leave.reconnects = afterConnect(leave.reconnects, node, now)
+  const before = disconnects.reconnects.get(node)
+  if (before !== undefined) disconnects.reconnects.set(node, afterConnect(before, node, now))
+}
+
+/** Call it when this node has restarted. */
+export function forgetReconnects({ leave, disconnects }: AgentState): void {
+  disconnects.reconnects.clear()
+  leave.reconnects = NO_RECONNECTS
+  if (leave.removal.phase === 'undone') leave.removal = { phase: 'in' }
 }
 
 /** Notes when to try again, and reports an error unless the previous attempt had the same one. */

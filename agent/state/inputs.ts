@@ -73,7 +73,7 @@ export type Effect =
       readonly reason: DisconnectReason
       readonly timeoutMs: number
     }
-  | { readonly type: 'leave'; readonly members: readonly NodeName[]; readonly timeoutMs: number }
+  | { readonly type: 'leave'; readonly members: readonly NodeName[]; readonly cause: LeaveCause; readonly timeoutMs: number }
   | { readonly type: 'stay' | 'cancel_dials' }
   // Shows the failing dials to the protocol for unreachable pairs, which responds with `pair`.
   | { readonly type: 'review_pairs' }
@@ -113,6 +113,12 @@ export interface Thrown {
 
 /** Who waits for a list of connections. A leave has its own, so that it need not wait for a round. */
 export type ListPurpose = 'round' | 'leave'
+
+/**
+ * Why a node disconnects. A new `command` resets the count of reconnects.ts. The node of an unreachable `pair` never
+ * stays, because `global` would then disconnect healthy nodes. Anything else is a `removal`.
+ */
+export type LeaveCause = 'command' | 'pair' | 'removal'
 
 /** An observation that waits for the next plan. */
 export interface QueuedObservation {

@@ -9,6 +9,8 @@
 //    member is connected, for at most 10 s.
 // 4. Leave again, with backoff, whenever a peer that missed the notice reconnects the node.
 //
+// Steps 3 and 4 end, and the node stays, if something keeps reconnecting it (reconnects.ts).
+//
 // A node also leaves when its sources have dropped it, or when it cannot reach a peer (run/pair-partition.ts). That takes steps 1, 3 and 4, and the
 // node comes back as soon as `plan()` no longer says `leave`.
 //
@@ -23,10 +25,11 @@ import { areSourcesTrusted } from '../../core/plan/report.ts'
 import type { Plan, PlanInput } from '../../core/plan/types.ts'
 import { listConnections } from './connections.ts'
 import { cancelDials } from './dials.ts'
-import type { ConnectionReport, Thrown } from './inputs.ts'
+import type { ConnectionReport, LeaveCause, Thrown } from './inputs.ts'
 import { isMember } from './members.ts'
 import { mayLeaveByPlan } from './observations.ts'
 import { reachOf } from './reach.ts'
+import { describeUndone, mustStay, NO_RECONNECTS } from './reconnects.ts'
 import { type AgentState, emit, type Turn } from './state.ts'
 
 // `rollcall leave` waits for 15 s, and disconnecting may take 10 s of them. A source that hangs must not use up the rest.
@@ -62,7 +65,9 @@ export function endAnnouncing(state: AgentState, turn: Turn): void {
   leave.isAnnouncing = false
   leave.announcedCount++
   const mayBeIn = leave.isWithdrawn || leave.warning !== undefined || connectedMembers(state).length > 0
-  if (phase === 'in' || phase === 'failed' || (phase === 'out' && mayBeIn)) startRemoval(state, turn)
+  if (isDisconnecting(state) || (phase === 'out' && !mayBeIn)) return
+  leave.reconnects = NO_RECONNECTS
+  startRemoval(state, turn, 'command')
 }
 
 /** Takes the result of the driver's `leave`. After a success, a list shows whether a member is still connected. */
@@ -74,6 +79,7 @@ export function endDisconnecting(state: AgentState, failure: Thrown | undefined,
     if (leave.request !== undefined) leave.request.incarnation ??= STOPPED_INCARNATION
     return endRemoval(state, { kind: 'stopped' }, turn)
   }
+  if (failure !== undefined && describeError(failure.thrown).code === 'eviction_undone') return giveUp(state, turn)
   if (failure !== undefined) {
     leave.removal = { phase: 'failed', retryAt: turn.now + RETRY_MS, failure }
     return emit(turn, { type: 'leave_failed', ...describeError(failure.thrown) })
@@ -100,15 +106,17 @@ export function checkLeft(state: AgentState, result: ConnectionReport | Thrown, 
   }
   const members = connectedMembers(state)
   if (members.length === 0) return endRemoval(state, { kind: 'out' }, turn)
+  if (mustStay(leave.reconnects)) return giveUp(state, turn)
   leave.removal = { phase: 'waiting', endsAt: leave.removal.endsAt, since: turn.now, members }
 }
 
 /** Repeats the driver's `leave` for the members that were still connected. */
-export function disconnectAgain({ leave }: AgentState, turn: Turn): void {
+export function disconnectAgain(state: AgentState, turn: Turn): void {
+  const { leave } = state
   if (leave.removal.phase !== 'waiting') return
   const { endsAt, members } = leave.removal
   leave.removal = { phase: 'disconnecting', endsAt }
-  turn.effects.push({ type: 'leave', members, timeoutMs: LEAVE_TIMEOUT_MS })
+  turn.effects.push({ type: 'leave', members, cause: causeOf(state), timeoutMs: LEAVE_TIMEOUT_MS })
 }
 
 /** Takes the node out of the cluster if the plan says so, and keeps it out. Otherwise the node counts as never having left. */
@@ -116,13 +124,17 @@ export function applyLeave(state: AgentState, round: { plan: Plan; input: PlanIn
   const { leave } = state
   const { plan, input } = round
   const mustLeave = plan.leave && (input.leaving || mayLeaveByPlan(state, plan, turn)) && !leave.isAnnouncing
-  if (!mustLeave) leave.history = undefined
+  if (!mustLeave) {
+    leave.history = undefined
+    leave.reconnects = NO_RECONNECTS
+  }
   if (!plan.leave) leave.isWithdrawn = true
   // Step 3 always runs to its end.
   if ('endsAt' in leave.removal) return
   if (!mustLeave) leave.removal = { phase: 'in' }
   else if (leave.removal.phase === 'in') startRemoval(state, turn)
-  else {
+  else if (leave.removal.phase !== 'undone') {
+    if (mustStay(leave.reconnects) && connectedMembers(state).length > 0) return giveUp(state, turn)
     if (leave.removal.phase === 'out') leave.removal = { phase: 'out', retryAt: leaveAgainAt(state, round, turn) }
     if (leave.removal.retryAt <= turn.now) startRemoval(state, turn)
   }
@@ -151,11 +163,24 @@ export function isDisconnecting({ leave }: Readonly<AgentState>): boolean {
   return 'endsAt' in leave.removal
 }
 
-function startRemoval(state: AgentState, turn: Turn): void {
+function causeOf({ pair }: AgentState): LeaveCause {
+  return pair.isOut ? 'pair' : 'removal'
+}
+
+function giveUp({ leave, self }: AgentState, turn: Turn): void {
+  const wasDisconnecting = 'endsAt' in leave.removal
+  leave.removal = { phase: 'undone' }
+  leave.warning = describeUndone(self)
+  // Each `leaving` has an event that ends it.
+  if (wasDisconnecting) emit(turn, { type: 'left', message: 'this node has left the cluster, and was reconnected' })
+  emit(turn, { type: 'eviction_undone', node: self, code: 'still_connected', message: leave.warning })
+}
+
+function startRemoval(state: AgentState, turn: Turn, cause = causeOf(state)): void {
   state.leave.removal = { phase: 'disconnecting', endsAt: turn.now + LEAVE_TIMEOUT_MS }
   state.leave.isWithdrawn = false
   emit(turn, { type: 'leaving', message: 'leaving the cluster' })
-  turn.effects.push({ type: 'leave', members: connectedMembers(state), timeoutMs: LEAVE_TIMEOUT_MS })
+  turn.effects.push({ type: 'leave', members: connectedMembers(state), cause, timeoutMs: LEAVE_TIMEOUT_MS })
 }
 
 function endRemoval({ leave, self }: AgentState, result: LeaveResult, turn: Turn): void {

@@ -28,6 +28,7 @@ import type {
   Thrown,
 } from './inputs.ts'
 import type { EpmdNames } from './reach.ts'
+import { NO_RECONNECTS, type Reconnects } from './reconnects.ts'
 import type { Role } from './role.ts'
 
 /** Everything that the loop remembers. */
@@ -116,6 +117,8 @@ export interface DisconnectState {
   readonly running: Map<NodeName, { readonly reason: DisconnectReason; readonly before: DisconnectResult | undefined }>
   /** The last attempt for each node that the plan still disconnects. */
   readonly results: Map<NodeName, DisconnectResult>
+  /** The members that are not listed. Any agent may remove them, so each of their disconnects counts. */
+  readonly reconnects: Map<NodeName, Reconnects>
 }
 
 /** How an attempt to disconnect a node ended. */
@@ -143,6 +146,7 @@ export interface LeaveState {
   isWithdrawn: boolean
   /** How often the node has left since it last belonged to the cluster, and when it did so first and last. */
   history: { readonly count: number; readonly firstAt: number; readonly lastAt: number } | undefined
+  reconnects: Reconnects
 }
 
 /** How far this node is on its way out. It repeats the three phases that have `endsAt` until no member is connected, or until then. */
@@ -158,6 +162,8 @@ export type RemovalPhase =
   | { readonly phase: 'failed'; readonly retryAt: number; readonly failure: Thrown }
   // `retryAt` is Infinity unless a member has connected again.
   | { readonly phase: 'out'; readonly retryAt: number }
+  // Something keeps reconnecting the node, so it stays.
+  | { readonly phase: 'undone' }
 
 /** formed-history.ts */
 export interface FormedHistory {
@@ -248,7 +254,7 @@ export function createState({ node, topologies }: Pick<Config, 'node' | 'topolog
       failures: new Map(),
       failureCounts: new Map(),
     },
-    disconnects: { running: new Map(), results: new Map() },
+    disconnects: { running: new Map(), results: new Map(), reconnects: new Map() },
     leave: {
       request: undefined,
       isAnnouncing: false,
@@ -257,6 +263,7 @@ export function createState({ node, topologies }: Pick<Config, 'node' | 'topolog
       warning: undefined,
       isWithdrawn: false,
       history: undefined,
+      reconnects: NO_RECONNECTS,
     },
     formed: { since: 0, topologies: new Map(), firstIn: new Set(), epmdNames: new Map(), sightings: new Map() },
     boot: {

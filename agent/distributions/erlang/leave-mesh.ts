@@ -6,6 +6,7 @@ import type { Connection } from '../../../beam/connection.ts'
 import { atom, isAtom, isKind, isTuple } from '../../../beam/etf/term.ts'
 import { call } from '../../../beam/rpc.ts'
 import type { Clock } from '../../../runtime/clock.ts'
+import { MAX_RECONNECTS } from '../../state/reconnects.ts'
 import { AGENT_PROCESS } from './leave-notices.ts'
 import { namesOf } from './peer-links.ts'
 
@@ -18,20 +19,26 @@ interface LeaveLimits {
   readonly signal?: AbortSignal
 }
 
+interface LeaveOptions extends LeaveLimits {
+  readonly times?: number
+  /** Makes one call, and resolves with the nodes that were connected. */
+  readonly disconnect?: () => Promise<NodeName[]>
+}
+
 /**
  * Calls global:disconnect/0 on the remote node, up to `times` times if others keep reconnecting it. Resolves with false if its OTP release lacks
  * that function.
  */
 export async function leaveGlobal(
   connection: Connection,
-  { clock, signal = new AbortController().signal, times = MAX_DISCONNECTS }: LeaveLimits & { times?: number },
+  { clock, signal = new AbortController().signal, times = MAX_DISCONNECTS, disconnect = async () => namesOf(await call(connection, 'global', 'disconnect', [], { signal })) }: LeaveOptions,
 ): Promise<boolean> {
   // Every distributed node has loaded `global`. disconnect/0 was added in OTP 25.1.
   const exported = [atom('global'), atom('disconnect'), 0]
   if (!isAtom(await call(connection, 'erlang', 'function_exported', exported, { signal }), 'true')) return false
   // Two nodes that have just connected still exchange `global` messages, and such a message reconnects them.
   for (let left = times; left > 0 && !signal.aborted; left--) {
-    const disconnected = namesOf(await call(connection, 'global', 'disconnect', [], { signal }))
+    const disconnected = await disconnect()
     if (disconnected.length === 0) break
     if (left > 1) await clock.sleep(RECONNECT_WAIT_MS, signal)
   }
@@ -49,8 +56,12 @@ export async function leaveMesh(
 ): Promise<void> {
   // Late `global` messages would reconnect the node.
   if (syncMs > 0) await call(connection, 'global', 'sync', [], { timeoutMs: syncMs, signal }).catch(() => undefined)
-  if (!(await leaveGlobal(connection, { clock, signal }))) await refuseUnsafe(connection, signal)
-  const rest = namesOf(await call(connection, 'erlang', 'nodes', [atom('connected')], { signal }))
+  // After the sync, only an application keeps reconnecting the node.
+  const times = syncMs > 0 ? MAX_RECONNECTS : MAX_DISCONNECTS
+  const hasLeft = await leaveGlobal(connection, { clock, signal, times })
+  if (!hasLeft) await refuseUnsafe(connection, signal)
+  // A visible peer that is back stays. If its connection alone were closed, `global` would disconnect healthy nodes.
+  const rest = namesOf(await call(connection, 'erlang', 'nodes', [atom(hasLeft ? 'hidden' : 'connected')], { signal }))
   for (const node of members) {
     if (rest.includes(node)) await call(connection, 'erlang', 'disconnect_node', [atom(node)], { signal })
   }

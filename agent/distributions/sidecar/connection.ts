@@ -32,6 +32,7 @@ interface SidecarConnectionOptions {
   onUp: (node: NodeName) => void
   /** Called when a node has announced its intent. */
   onIntent: WatcherOptions['onIntent']
+  onReconnected: WatcherOptions['onReconnected']
 }
 
 // A node boots in about a second, and the cluster is formed only when its last node is there. So the agent retries often at first.
@@ -42,7 +43,7 @@ const RECONNECT = { baseMs: 500, maxMs: 5_000 }
 
 /** Creates the connection of a sidecar to its node. It opens on the first call of `connection` or `changes`. */
 export function createSidecarConnection(options: SidecarConnectionOptions) {
-  const { self, identity, dial: dialOptions, log, clock, onUp, onIntent } = options
+  const { self, identity, dial: dialOptions, log, clock, onUp, onIntent, onReconnected } = options
   const ending = new AbortController()
   const links = new Set<NodeName>()
   const subscribers = new Set<(change: LinkChange) => void>()
@@ -76,6 +77,7 @@ export function createSidecarConnection(options: SidecarConnectionOptions) {
         onLinks,
         onChange,
         onIntent,
+        onReconnected,
         onReport: (term) => reportListener?.(term),
       })
     } catch (error) {
@@ -216,6 +218,9 @@ export function createSidecarConnection(options: SidecarConnectionOptions) {
         log.debug({ node: self, ...describeError(error) }, `cannot tell the peers that this node ${next}`)
       }
     },
+
+    /** Keeps other agents from disconnecting a node that has announced its leave. */
+    refuseEvictions: async () => await watcher?.register(),
 
     /** Sets the listener for the peers' unreachability reports. */
     onReport: (listener: WatcherOptions['onReport']) => void (reportListener = listener),

@@ -13,17 +13,17 @@ import { isLongName } from '../../../beam/name-kind.ts'
 import { createSidecarConnection } from './connection.ts'
 import { call, showTerm } from '../../../beam/rpc.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
-import { emitEvent } from '../../../runtime/emit-event.ts'
 import { withDeadline } from '../../../runtime/with-timeout.ts'
 import { createDiagnosis, epmdOf } from '../erlang/diagnosis.ts'
-import { UNSYNCED, type WithSyncCheck } from '../adapter.ts'
+import type { LeaveCause } from '../../state/inputs.ts'
+import { LEAVE, UNSYNCED, type WithLeaveCause, type WithSyncCheck } from '../adapter.ts'
 import type { NodeDistribution } from '../distribution.ts'
 import { askForLinks, namesOf, notConnectedError } from '../erlang/peer-links.ts'
 import { explainStep } from '../erlang/preflight.ts'
 import { DROP_LOG, type WithDropLog } from '../erlang/drop-log.ts'
-import { createEvictions } from '../erlang/evictions.ts'
 import { createIdentity, type WireNames, wireNames } from '../erlang/identity.ts'
 import { readHiddenFlag } from '../erlang/link-types.ts'
+import { createOwnDisconnects } from './own-disconnects.ts'
 import { createPairProbe } from './pair-probe.ts'
 import { requireOpenPort } from './port-probe.ts'
 import { createDialCheck } from './dial-check.ts'
@@ -59,7 +59,7 @@ export function sidecarNames({ name }: Pick<BeamConfig, 'name'>, self: NodeName)
  * Creates the distribution of a sidecar for the BEAM node `self`. `close` leaves the node's connections as they are. While the node is down, every
  * call throws the cause.
  */
-export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDistribution & WithDropLog & WithSyncCheck {
+export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDistribution & WithDropLog & WithSyncCheck & WithLeaveCause {
   const { self, log, clock = systemClock, env = process.env, isPartial = false } = seams
   const { cookie, port, tls } = config
   const names = sidecarNames(config, self)
@@ -67,7 +67,6 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
   const { host: epmdHost, port: epmdPort } = epmdOf(config, env)
   const diagnosis = createDiagnosis(config, { self, identity, epmdPort })
   const dialCheck = createDialCheck(config, self)
-  const evictions = createEvictions()
   const closing = new AbortController()
   const leaveNotices = createCheckedNotices(clock.now, (node) =>
     askCreation(node, { self: identity.nodes[0], port, tls, epmd: { port: epmdPort }, signal: closing.signal }),
@@ -85,18 +84,19 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
     dial: { cookie, origin: config, port, tls, epmd: { host: epmdHost, port: epmdPort } },
     onUp: noteUp,
     onIntent: leaveNotices.note,
+    onReconnected: () => void ownDisconnects.disconnect().catch(logFailure),
   })
+  const ownDisconnects = createOwnDisconnects(sidecar, clock)
+
+  /** For calls that nothing waits for. The loop's next list or leave reports the same error. */
+  function logFailure(error: unknown): void {
+    log.debug({ node: self, ...describeError(error) }, 'a background call to the node failed')
+  }
 
   function noteUp(node: NodeName): void {
     diagnosis.forget(node)
     dialCheck.forget(node)
-    const waitMs = evictions.noteUp(node, clock.now())
-    if (waitMs === undefined) return
-    emitEvent(
-      log,
-      { type: 'eviction_undone', node, waitMs },
-      'another node reconnected a removed node: check that all agents query the same sources',
-    )
+    ownDisconnects.noteUp(node)
   }
 
   /** Calls the function `mfa` on the node: [module, function, ...arguments]. Its arguments become atoms, and `args` follow them. */
@@ -189,6 +189,26 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
     disconnectErrorCode = error?.code
   }
 
+    async function leave(members: readonly NodeName[], cause: LeaveCause): Promise<void> {
+      const connection = await sidecar.connection()
+      await ownDisconnects.begin(cause)
+      // Nodes that have just connected still exchange `global` messages, and such a message reconnects them.
+      await call(connection, 'global', 'sync', [], { timeoutMs: SYNC_TIMEOUT_MS }).catch(() => undefined)
+      // A peer that misses this notice reconnects to the node for as long as its source lists it.
+      await sidecar.announce('leaves')
+      const usesOwnList = config.disconnect !== undefined && config.list === undefined
+      const visible = usesOwnList ? namesOf(await run(['erlang', 'nodes'], [])) : []
+      const left = await leaveGlobal(connection, { clock, disconnect: ownDisconnects.disconnect })
+      // `global` closes neither connections to hidden nodes nor any connection of a hidden node. Close these one by one.
+      const isHidden = readHiddenFlag(await run(['init', 'get_argument', 'hidden'], []))
+      if (!left && !isHidden) await refuseUnsafe(connection)
+      const hiddenPeers = namesOf(await run(['erlang', 'nodes', 'hidden'], []))
+      const rest = left && !isHidden ? members.filter((node) => hiddenPeers.includes(node)) : await list()
+      for (const node of rest) await run(['erlang', 'disconnect_node'], [atom(node)])
+      // It comes last: if it closed the BEAM's connections one by one, `global` would disconnect other nodes too.
+      if (config.disconnect !== undefined) await disconnectCustom(config.disconnect, [...members, ...visible])
+    }
+
   const linksOf: NodeDistribution['linksOf'] = async (nodes, { timeoutMs, signal }) => {
     // erpc would connect to a node that is not connected, so ask only the nodes in a fresh list.
     const linked = new Set(await list())
@@ -225,35 +245,18 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
         await run(config.disconnect ?? ['erlang', 'disconnect_node'], [atom(node)], signal)
         return
       }
-      const refusal = evictions.refusal(node, clock.now())
-      if (refusal !== undefined) throw refusal
       const nodes = async (kind: string) => namesOf(await run(['erlang', 'nodes', kind], [], signal))
       // A node that is no longer connected to this one may be in another cluster by now. Leave it alone.
       if (!(await nodes('connected')).includes(node)) return
       if ((await nodes('hidden')).includes(node)) await run(['erlang', 'disconnect_node'], [atom(node)], signal)
       else await evict(node, signal)
-      evictions.note(node, clock.now())
     },
 
-    async leave(members = []) {
-      const connection = await sidecar.connection()
-      // Nodes that have just connected still exchange `global` messages, and such a message reconnects them.
-      await call(connection, 'global', 'sync', [], { timeoutMs: SYNC_TIMEOUT_MS }).catch(() => undefined)
-      // A peer that misses this notice reconnects to the node for as long as its source lists it.
-      await sidecar.announce('leaves')
-      const usesOwnList = config.disconnect !== undefined && config.list === undefined
-      const visible = usesOwnList ? namesOf(await run(['erlang', 'nodes'], [])) : []
-      const left = await leaveGlobal(connection, { clock })
-      // `global` closes neither connections to hidden nodes nor any connection of a hidden node. Close these one by one.
-      const isHidden = readHiddenFlag(await run(['init', 'get_argument', 'hidden'], []))
-      if (!left && !isHidden) await refuseUnsafe(connection)
-      const hiddenPeers = namesOf(await run(['erlang', 'nodes', 'hidden'], []))
-      const rest = left && !isHidden ? members.filter((node) => hiddenPeers.includes(node)) : await list()
-      for (const node of rest) await run(['erlang', 'disconnect_node'], [atom(node)])
-      // It comes last: if it closed the BEAM's connections one by one, `global` would disconnect other nodes too.
-      if (config.disconnect !== undefined) await disconnectCustom(config.disconnect, [...members, ...visible])
+    leave: (members = []) => leave(members, 'command'),
+    [LEAVE]: leave,
+    async stay() {
+      await Promise.all([sidecar.announce('stays'), ownDisconnects.end().catch(logFailure)])
     },
-    stay: () => sidecar.announce('stays'),
 
     changes: sidecar.changes,
     farewells: leaveNotices.ages,

@@ -25,6 +25,8 @@ export interface WatcherOptions {
   readonly onChange: (change: LinkChange, reason?: Term) => void
   /** A peer has announced its intent. */
   readonly onIntent: (sender: Pid, intent: Intent) => void
+  /** The node has left, and should disconnect again. */
+  readonly onReconnected: () => void
   /** A peer has reported through a relay that it cannot connect to the node. */
   readonly onReport: (report: Term | undefined) => void
 }
@@ -32,10 +34,11 @@ export interface WatcherOptions {
 /**
  * The Erlang code of the watcher. `Agent` is the pid of the sidecar's mailbox.
  *
- * If a peer reconnects a node that has left, the node disconnects again as soon as the peer acknowledges its notice: 200 ms later, `global` would
- * connect it to all others. On a slow network `global` wins that race, and each of its dials reconnects the node. So `Leave` repeats the disconnect
- * for a few seconds, with exponential backoff. A peer that gets the notice for the first time starts a new `Leave`, so that it need not wait for
- * that backoff. Messages are sent with `nosuspend`, because a peer that hangs must not block the watcher.
+ * If a peer reconnects a node that has left, the node disconnects again as soon as the peer acknowledges its notice:
+ * 200 ms later, `global` would connect it to all others. On a slow network `global` wins that race, and each of its
+ * dials reconnects the node. So `Leave` keeps asking the sidecar (own-disconnects.ts) for a few seconds, with
+ * exponential backoff. A peer that gets the notice for the first time starts a new `Leave`, so that it need not wait
+ * for that backoff. Messages are sent with `nosuspend`, because a peer that hangs must not block the watcher.
  */
 const codeOf = (intent: Intent) => `
   case whereis(${AGENT_PROCESS}) of
@@ -64,7 +67,7 @@ const codeOf = (intent: Intent) => `
   end,
   Leave = fun Leave(Wait) ->
     IsOver = Wait > 4000 orelse whereis(${AGENT_PROCESS}) =/= undefined,
-    IsOver orelse begin nodes() =:= [] orelse global:disconnect(), timer:sleep(Wait), Leave(2 * Wait) end
+    IsOver orelse begin nodes() =:= [] orelse (Agent ! {reconnected}), timer:sleep(Wait), Leave(2 * Wait) end
   end,
   put(report, {node(), [], false}),
   CanLeave = erlang:function_exported(global, disconnect, 0),
@@ -78,6 +81,9 @@ const codeOf = (intent: Intent) => `
       {complains, Report, Relay} when is_pid(Relay) ->
         Agent ! {complains, Report},
         Send(Relay, get(report));
+      {'$gen_call', From, register} ->
+        whereis(${AGENT_PROCESS}) =:= undefined andalso register(${AGENT_PROCESS}, Watcher),
+        gen_server:reply(From, ok);
       {'$gen_call', From, Next} ->
         SetIntent(Next),
         gen_server:reply(From, ok);
@@ -119,6 +125,8 @@ export async function startWatcher(connection: Connection, options: WatcherOptio
       resolve(third)
     } else if (isAtom(kind, 'says') && isKind(subject, 'pid')) {
       if (isAtom(third, 'stays') || isAtom(third, 'leaves')) options.onIntent(subject, third.name as Intent)
+    } else if (isAtom(kind, 'reconnected')) {
+      options.onReconnected()
     } else if (isAtom(kind, 'complains')) {
       options.onReport(subject)
     } else if (isAtom(subject)) {
@@ -133,6 +141,10 @@ export async function startWatcher(connection: Connection, options: WatcherOptio
      */
     async announce(intent: Intent): Promise<void> {
       await callServer(connection, pid, atom(intent))
+    },
+    /** Registers the watcher without a change of the intent. */
+    async register(): Promise<void> {
+      await callServer(connection, pid, atom('register'))
     },
     /** Stores the node's unreachability report, as the reply to its peers' reports. */
     async setReport(report: Term): Promise<void> {

@@ -46,11 +46,6 @@ export const accepted: readonly Accepted[] = [
   },
   {
     wrong:
-      'agent/distributions/erlang/evictions.ts createEvictions: for (const [name, { at }] of evictions) if (now - at [> => >=] 2 * MAX_WAIT_MS) evictions.delete(name)',
-    why: 'equivalent: an entry is forgotten a millisecond earlier, long after its last use',
-  },
-  {
-    wrong:
       "agent/plugins/kubernetes/reflector.ts watchOnce: if (idleLimitMs() <= [0 => 1]) return 'watch silent for too long, listing again'",
     why: 'equivalent: it lists again a millisecond earlier, after minutes of silence',
   },

@@ -1,4 +1,3 @@
-import { createEvictions } from '../../../agent/distributions/erlang/evictions.ts'
 import { ageState, withoutDials } from '../../../agent/run/state-file.ts'
 import { describeError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
@@ -273,9 +272,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
     // An agent that was stopped does nothing more, even if it waits for a dial or a response.
     const isCurrent = () => agents.get(self) === view
     const here = (run: () => void) => on(machine, () => void (isCurrent() && run()))
-    const evictions = createEvictions()
     const idsByName = new Map([...sourceNames].map(([id, name]) => [name, id]))
-    listeners.get(self)?.add((node, up) => void (up && evictions.noteUp(node, wallClock())))
 
     function cut(node: NodeName, reason: string, ended: DialEnd): void {
       if (!isCurrent()) return
@@ -287,8 +284,6 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
         beam.disconnectNode(self, node, `${self} ${CUT} ${node}`)
         return ended()
       }
-      const refusal = evictions.refusal(node, wallClock())
-      if (refusal !== undefined) return ended(describeError(refusal))
       const target = machines.get(node)
       time.after(2 * network.latencyMs(), () =>
         here(() => {
@@ -298,7 +293,6 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
           if (agents.has(node) && agents.get(node)?.plan?.leave !== true) {
             return ended({ code: 'disputed', message: `${node} has an agent of its own` })
           }
-          evictions.note(node, wallClock())
           for (const monitor of monitors) monitor.cut?.(self, node)
           beam.leave(node)
           ended()

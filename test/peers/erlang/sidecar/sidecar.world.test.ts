@@ -258,43 +258,6 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     await untilFullMesh([a, b, c])
   })
 
-  test('waits longer each time another node reconnects a removed node', async (t) => {
-    const [a, b, c] = (await start(t, 3)) as [Peer, Peer, Peer]
-    let now = Date.now()
-    const warnings: object[] = []
-    const log = { ...quiet, warn: (fields: object) => void warnings.push(fields) }
-    const config: BeamConfig = { mode: 'sidecar', cookie, epmd: { port: epmd.port } }
-    const distribution = createSidecar(config, {
-      self: a.node,
-      log,
-      clock: { ...systemClock, now: () => now },
-    })
-    t.after(() => distribution.close())
-    const changes = distribution.changes?.(signal)[Symbol.asyncIterator]()
-    const comes = async (up: boolean) => {
-      for (;;) {
-        const change = (await changes?.next())?.value as { node: string; up: boolean }
-        if (change.node === b.node && change.up === up) return
-      }
-    }
-    await mesh([a, b, c])
-    await comes(true)
-    for (const waitMs of [60_000, 120_000, 240_000]) {
-      await distribution.disconnect(b.node, absent)
-      await comes(false)
-      await untilFullMesh([a, c])
-      now += 30_000
-      await c.evaluate(`net_kernel:connect_node('${b.node}')`)
-      await comes(true)
-      await settled([a, b, c])
-      assert.deepEqual(warnings.pop(), { type: 'eviction_undone', node: b.node, waitMs })
-      now += waitMs - 30_001
-      await assert.rejects(distribution.disconnect(b.node, absent), { code: 'eviction_undone', retryAfterMs: 1 })
-      now += 1
-    }
-    await changes?.return?.()
-  })
-
   test('leave disconnects its own node, and the others stay connected', async (t) => {
     const [a, b, c] = (await start(t, 3)) as [Peer, Peer, Peer]
     await mesh([a, b, c])
