@@ -32,9 +32,9 @@ export interface NodeHandle extends JoinView {
   disconnectHidden(peer: NodeName, signal: AbortSignal): Promise<void>
   /**
    * Makes the node close its connections to all `members`. Rejects with `disputed` if it has its own agent, which
-   * decides for it.
+   * decides for it. With `unlessStopping`, rejects with `node_stopping` if it is shutting down.
    */
-  leave(members: readonly NodeName[], signal: AbortSignal, syncMs?: number): Promise<void>
+  leave(members: readonly NodeName[], signal: AbortSignal, options?: { syncMs?: number; unlessStopping?: boolean }): Promise<void>
   /** Makes the node send its intent to all connected nodes. Resolves with false if it has an agent to do that. */
   announce(intent: Intent, signal: AbortSignal): Promise<boolean>
   /**

@@ -38,7 +38,7 @@ export async function removeNode(table: NodeTable, node: NodeName, signal: Abort
   const handle = record.link.handle
   if (!handle.isOwned) throw ownedElsewhere(node)
   if (await handle.isListedElsewhere(signal)) throw listedElsewhere(node)
-  const removal = handle.leave([...table.views.keys()], signal, SYNC_MS)
+  const removal = handle.leave([...table.views.keys()], signal, { syncMs: SYNC_MS, unlessStopping: true })
   table.update(record, { removal })
   try {
     await removal
@@ -106,7 +106,7 @@ export function createManualRemovals(
       )
     }
     removed.add(node)
-    await handle.leave([...records.keys()], callSignal, SYNC_MS)
+    await handle.leave([...records.keys()], callSignal, { syncMs: SYNC_MS })
     await handle.refresh(REFRESH_MS)
     const peers = connectedPeers(node, table.groupOf(node))
     if (peers.length === 0) return

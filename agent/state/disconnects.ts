@@ -85,6 +85,7 @@ export function endDisconnect(
   // The agent that disputes the removal may stop. No event reports that, so the disconnect is tried again.
   const waitMs = error?.retryAfterMs ?? (isDisputed ? maxMs : Math.min(maxMs, baseMs * 2 ** (attempts - 1)))
   disconnects.results.set(node, { reason, attempts, code: error?.code, retryAt: turn.now + Math.max(minMs, waitMs) })
-  if (error !== undefined && error.code !== before?.code)
+  // A node that is shutting down ends by itself.
+  if (error !== undefined && error.code !== before?.code && error.code !== 'node_stopping')
     emit(turn, { type: isDisputed ? 'disconnect_disputed' : 'disconnect_failed', node, ...error })
 }

@@ -196,7 +196,7 @@ function endRemoval({ leave, self }: AgentState, result: LeaveResult, turn: Turn
 
 /** What an operator should know about the end of a leave. Undefined if the node has simply left. */
 export function describeLeave(self: NodeName, result: LeaveResult): string | undefined {
-  if (result.kind === 'stopped') return `${self} is not running, so there was nothing to disconnect.`
+  if (result.kind === 'stopped') return `${self} is not running or is shutting down, so nothing was disconnected.`
   if (result.kind === 'unknown') return `Cannot tell whether ${self} is still connected. ${result.error.message}`
   if (result.kind === 'out' || result.peers.length === 0) return undefined
   const advice = 'Check the disconnect function, and whether an application reconnects them.'

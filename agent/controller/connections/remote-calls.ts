@@ -7,7 +7,7 @@ import { callServer } from '../../../beam/gen.ts'
 import { call, showTerm } from '../../../beam/rpc.ts'
 import { adoptTickTime } from '../../../beam/tick-time.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { leaveMesh, refuseIfHasAgent } from '../../distributions/erlang/leave-mesh.ts'
+import { leaveMesh, refuseIfHasAgent, refuseIfStopping } from '../../distributions/erlang/leave-mesh.ts'
 import { askForLinks, namesOf } from '../../distributions/erlang/peer-links.ts'
 import { failedStepOf, rulesOf, termOfRules } from '../../distributions/erlang/preflight.ts'
 import type { NodeHandle } from '../node-handle.ts'
@@ -80,7 +80,8 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
     async disconnectHidden(peer, callSignal) {
       await ask(tuple(atom('disconnect_hidden'), atom(peer)), CONNECT_TIMEOUT_MS, callSignal)
     },
-    async leave(members, callSignal, syncMs) {
+    async leave(members, callSignal, { syncMs, unlessStopping } = {}) {
+      if (unlessStopping) await refuseIfStopping(connection, callSignal)
       await refuseIfHasAgent(connection, callSignal)
       await leaveMesh(connection, members, { clock, signal: callSignal, syncMs })
     },

@@ -75,6 +75,13 @@ export async function refuseIfHasAgent(connection: Connection, signal: AbortSign
   throw new RollcallError('disputed', message)
 }
 
+/** Throws `node_stopping` if the node is shutting down. It may need its peers to hand over its work. */
+export async function refuseIfStopping(connection: Connection, signal?: AbortSignal): Promise<void> {
+  const status = await call(connection, 'init', 'get_status', [], { signal })
+  if (!isTuple(status, 2) || !isAtom(status.elements[0], 'stopping')) return
+  throw new RollcallError('node_stopping', `${connection.peer} is shutting down, and keeps its peers until it ends.`)
+}
+
 /** Throws `cut_unsafe` if the node prevents overlapping partitions: before OTP 25.1, one disconnect would then isolate all nodes. */
 export async function refuseUnsafe(connection: Connection, signal?: AbortSignal): Promise<void> {
   const setting = [atom('kernel'), atom('prevent_overlapping_partitions')]

@@ -30,7 +30,7 @@ import { createDialCheck } from './dial-check.ts'
 import { createSyncCheck } from './sync-check.ts'
 import { askCreation } from '../erlang/creation.ts'
 import { createCheckedNotices } from '../erlang/restarts.ts'
-import { leaveGlobal, refuseIfHasAgent, refuseUnsafe } from '../erlang/leave-mesh.ts'
+import { leaveGlobal, refuseIfHasAgent, refuseIfStopping, refuseUnsafe } from '../erlang/leave-mesh.ts'
 
 /** The sidecar's dependencies, which a program or a test can replace. */
 export interface SidecarSeams {
@@ -133,6 +133,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
       throw new RollcallError('peer_not_asked', message, { cause: error })
     })
     try {
+      await refuseIfStopping(connection, signal)
       await refuseIfHasAgent(connection, signal)
       // Only once: a node that reconnects the peer may have newer information.
       if (await leaveGlobal(connection, { clock, signal, times: 1 })) return
@@ -191,7 +192,8 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
 
     async function leave(members: readonly NodeName[], cause: LeaveCause): Promise<void> {
       const connection = await sidecar.connection()
-      await ownDisconnects.begin(cause)
+      if (cause === 'removal') await refuseIfStopping(connection)
+ await ownDisconnects.begin(cause)
       // Nodes that have just connected still exchange `global` messages, and such a message reconnects them.
       await call(connection, 'global', 'sync', [], { timeoutMs: SYNC_TIMEOUT_MS }).catch(() => undefined)
       // A peer that misses this notice reconnects to the node for as long as its source lists it.

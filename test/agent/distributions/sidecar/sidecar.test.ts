@@ -82,6 +82,7 @@ async function startBeam(t: TestContext, name: string, { port, cookie = 'c' }: {
     persistent_term: { get: () => 0, put: () => atom('ok'), erase: () => atom('true') },
     erpc: { multicall: () => beam.results },
     init: {
+      get_status: () => tuple(atom('started'), atom('started')),
       get_argument: () => (beam.hiddenFlag ? tuple(atom('ok'), [beam.hiddenFlag.map(charlist)]) : atom('error')),
     },
   })
