@@ -34,7 +34,11 @@ export interface NodeHandle extends JoinView {
    * Makes the node close its connections to all `members`. Rejects with `disputed` if it has its own agent, which
    * decides for it. With `unlessStopping`, rejects with `node_stopping` if it is shutting down.
    */
-  leave(members: readonly NodeName[], signal: AbortSignal, options?: { syncMs?: number; unlessStopping?: boolean }): Promise<void>
+  leave(
+    members: readonly NodeName[],
+    signal: AbortSignal,
+    options?: { syncMs?: number; unlessStopping?: boolean },
+  ): Promise<void>
   /** Makes the node send its intent to all connected nodes. Resolves with false if it has an agent to do that. */
   announce(intent: Intent, signal: AbortSignal): Promise<boolean>
   /**

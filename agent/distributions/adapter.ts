@@ -36,7 +36,10 @@ export function roleFor(
 }
 
 /** Wraps a distribution. Its members are looked up at each call, because a program may replace them. */
-export function driverOf(distribution: Distribution & WithDropLog & WithSyncCheck & WithLeaveCause, { kind }: Role): Driver {
+export function driverOf(
+  distribution: Distribution & WithDropLog & WithSyncCheck & WithLeaveCause,
+  { kind }: Role,
+): Driver {
   const { self } = distribution
 
   async function list(): Promise<NodeName[]> {

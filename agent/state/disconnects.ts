@@ -4,7 +4,14 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import type { Plan } from '../../core/plan/types.ts'
 import type { Thrown } from './inputs.ts'
 import { isMember, listedNodes } from './members.ts'
-import { afterConnect, afterDisconnect, describeUndone, mustStay, NO_RECONNECTS, RECONNECT_WINDOW_MS } from './reconnects.ts'
+import {
+  afterConnect,
+  afterDisconnect,
+  describeUndone,
+  mustStay,
+  NO_RECONNECTS,
+  RECONNECT_WINDOW_MS,
+} from './reconnects.ts'
 import { type AgentState, emit, type Turn } from './state.ts'
 
 const DISCONNECT_TIMEOUT_MS = 10_000
@@ -33,6 +40,7 @@ export function applyDisconnects(state: AgentState, planned: Plan['disconnect'],
       results.delete(node)
       continue
     }
+    if (reason !== 'not_chosen') reconnects.set(node, undone)
     running.set(node, { reason, before })
     turn.effects.push({ type: 'disconnect', node, reason, timeoutMs: DISCONNECT_TIMEOUT_MS })
   }
@@ -44,14 +52,11 @@ function forgetListed({ planState, disconnects: { reconnects } }: AgentState): v
   for (const node of reconnects.keys()) if (listed.has(node) || !isMember(planState, node)) reconnects.delete(node)
 }
 
-/** Counts the end of a member's connection: for this node's own removal if there is one, or else for the member's. */
+/** Counts the end of a member's connection, for this node's own removal and for the member's. */
 export function countDisconnect({ leave, pair, disconnects }: AgentState, node: NodeName, { now }: Turn): void {
-  if (leave.removal.phase === 'in') {
-    const before = disconnects.reconnects.get(node) ?? NO_RECONNECTS
-    disconnects.reconnects.set(node, afterDisconnect(before, [node], now))
-  } else if (!pair.isOut) {
-    leave.reconnects = afterDisconnect(leave.reconnects, [node], now)
-  }
+  if (leave.removal.phase !== 'in' && !pair.isOut) leave.reconnects = afterDisconnect(leave.reconnects, [node], now)
+  const before = disconnects.reconnects.get(node)
+  if (before !== undefined) disconnects.reconnects.set(node, afterDisconnect(before, [node], now))
 }
 
 /** Counts a member's new connection. */

@@ -73,7 +73,12 @@ export type Effect =
       readonly reason: DisconnectReason
       readonly timeoutMs: number
     }
-  | { readonly type: 'leave'; readonly members: readonly NodeName[]; readonly cause: LeaveCause; readonly timeoutMs: number }
+  | {
+      readonly type: 'leave'
+      readonly members: readonly NodeName[]
+      readonly cause: LeaveCause
+      readonly timeoutMs: number
+    }
   | { readonly type: 'stay' | 'cancel_dials' }
   // Shows the failing dials to the protocol for unreachable pairs, which responds with `pair`.
   | { readonly type: 'review_pairs' }

@@ -117,7 +117,7 @@ export interface DisconnectState {
   readonly running: Map<NodeName, { readonly reason: DisconnectReason; readonly before: DisconnectResult | undefined }>
   /** The last attempt for each node that the plan still disconnects. */
   readonly results: Map<NodeName, DisconnectResult>
-  /** The members that are not listed. Any agent may remove them, so each of their disconnects counts. */
+  /** Once a plan has removed a node, its removals by other agents count too. Before that, this one may redial it. */
   readonly reconnects: Map<NodeName, Reconnects>
 }
 

@@ -155,7 +155,15 @@ export function describeStore(options: StoreContractOptions): void {
     it('have the last report of their node, dated across instances, and outside the member', async () => {
       const { one, other, now } = await openTwo()
       const missing = [{ node: 'b@h', code: '<"\\>', unexpected: true, pair: ['a@h', 'b@h'] }]
-      const report = { version: '1', connected: 1, expected: 2, missing, firstPeer: 'keeper@h', unsynced: true, silent: ['dead@h'] }
+      const report = {
+        version: '1',
+        connected: 1,
+        expected: 2,
+        missing,
+        firstPeer: 'keeper@h',
+        unsynced: true,
+        silent: ['dead@h'],
+      }
       await one.claim({ node: 'a@h', id: '1', report }, now)
       assert.equal((await other.claim({ node: 'a@h', id: '1', report }, now + 5_000)).isChanged, false)
       assert.deepEqual((await one.look(now + 5_000)).members[0], { node: 'a@h', status: 'up', id: '1' })

@@ -31,7 +31,12 @@ interface LeaveOptions extends LeaveLimits {
  */
 export async function leaveGlobal(
   connection: Connection,
-  { clock, signal = new AbortController().signal, times = MAX_DISCONNECTS, disconnect = async () => namesOf(await call(connection, 'global', 'disconnect', [], { signal })) }: LeaveOptions,
+  {
+    clock,
+    signal = new AbortController().signal,
+    times = MAX_DISCONNECTS,
+    disconnect = async () => namesOf(await call(connection, 'global', 'disconnect', [], { signal })),
+  }: LeaveOptions,
 ): Promise<boolean> {
   // Every distributed node has loaded `global`. disconnect/0 was added in OTP 25.1.
   const exported = [atom('global'), atom('disconnect'), 0]

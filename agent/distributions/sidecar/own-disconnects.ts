@@ -25,7 +25,8 @@ export function createOwnDisconnects(sidecar: SidecarConnection, clock: Clock) {
   let queue: Promise<unknown> = Promise.resolve()
 
   const peersOf = async (connection: Connection) => namesOf(await call(connection, 'erlang', 'nodes', []))
-  const store = (connection: Connection, count: number) => call(connection, 'persistent_term', 'put', [COUNT_KEY, count])
+  const store = (connection: Connection, count: number) =>
+    call(connection, 'persistent_term', 'put', [COUNT_KEY, count])
 
   function noteUp(node: NodeName): void {
     reconnects = afterConnect(reconnects, node, clock.now())

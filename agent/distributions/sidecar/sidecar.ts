@@ -59,7 +59,10 @@ export function sidecarNames({ name }: Pick<BeamConfig, 'name'>, self: NodeName)
  * Creates the distribution of a sidecar for the BEAM node `self`. `close` leaves the node's connections as they are. While the node is down, every
  * call throws the cause.
  */
-export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDistribution & WithDropLog & WithSyncCheck & WithLeaveCause {
+export function createSidecar(
+  config: BeamConfig,
+  seams: SidecarSeams,
+): NodeDistribution & WithDropLog & WithSyncCheck & WithLeaveCause {
   const { self, log, clock = systemClock, env = process.env, isPartial = false } = seams
   const { cookie, port, tls } = config
   const names = sidecarNames(config, self)
@@ -190,26 +193,26 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDist
     disconnectErrorCode = error?.code
   }
 
-    async function leave(members: readonly NodeName[], cause: LeaveCause): Promise<void> {
-      const connection = await sidecar.connection()
-      if (cause === 'removal') await refuseIfStopping(connection)
- await ownDisconnects.begin(cause)
-      // Nodes that have just connected still exchange `global` messages, and such a message reconnects them.
-      await call(connection, 'global', 'sync', [], { timeoutMs: SYNC_TIMEOUT_MS }).catch(() => undefined)
-      // A peer that misses this notice reconnects to the node for as long as its source lists it.
-      await sidecar.announce('leaves')
-      const usesOwnList = config.disconnect !== undefined && config.list === undefined
-      const visible = usesOwnList ? namesOf(await run(['erlang', 'nodes'], [])) : []
-      const left = await leaveGlobal(connection, { clock, disconnect: ownDisconnects.disconnect })
-      // `global` closes neither connections to hidden nodes nor any connection of a hidden node. Close these one by one.
-      const isHidden = readHiddenFlag(await run(['init', 'get_argument', 'hidden'], []))
-      if (!left && !isHidden) await refuseUnsafe(connection)
-      const hiddenPeers = namesOf(await run(['erlang', 'nodes', 'hidden'], []))
-      const rest = left && !isHidden ? members.filter((node) => hiddenPeers.includes(node)) : await list()
-      for (const node of rest) await run(['erlang', 'disconnect_node'], [atom(node)])
-      // It comes last: if it closed the BEAM's connections one by one, `global` would disconnect other nodes too.
-      if (config.disconnect !== undefined) await disconnectCustom(config.disconnect, [...members, ...visible])
-    }
+  async function leave(members: readonly NodeName[], cause: LeaveCause): Promise<void> {
+    const connection = await sidecar.connection()
+    if (cause === 'removal') await refuseIfStopping(connection)
+    await ownDisconnects.begin(cause)
+    // Nodes that have just connected still exchange `global` messages, and such a message reconnects them.
+    await call(connection, 'global', 'sync', [], { timeoutMs: SYNC_TIMEOUT_MS }).catch(() => undefined)
+    // A peer that misses this notice reconnects to the node for as long as its source lists it.
+    await sidecar.announce('leaves')
+    const usesOwnList = config.disconnect !== undefined && config.list === undefined
+    const visible = usesOwnList ? namesOf(await run(['erlang', 'nodes'], [])) : []
+    const left = await leaveGlobal(connection, { clock, disconnect: ownDisconnects.disconnect })
+    // `global` closes neither connections to hidden nodes nor any connection of a hidden node. Close these one by one.
+    const isHidden = readHiddenFlag(await run(['init', 'get_argument', 'hidden'], []))
+    if (!left && !isHidden) await refuseUnsafe(connection)
+    const hiddenPeers = namesOf(await run(['erlang', 'nodes', 'hidden'], []))
+    const rest = left && !isHidden ? members.filter((node) => hiddenPeers.includes(node)) : await list()
+    for (const node of rest) await run(['erlang', 'disconnect_node'], [atom(node)])
+    // It comes last: if it closed the BEAM's connections one by one, `global` would disconnect other nodes too.
+    if (config.disconnect !== undefined) await disconnectCustom(config.disconnect, [...members, ...visible])
+  }
 
   const linksOf: NodeDistribution['linksOf'] = async (nodes, { timeoutMs, signal }) => {
     // erpc would connect to a node that is not connected, so ask only the nodes in a fresh list.

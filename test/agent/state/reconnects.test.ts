@@ -10,7 +10,8 @@ test('a reconnected node stays in the same cases as with the Erlang client', () 
     let reconnects = NO_RECONNECTS
     for (const [, seconds, sign, peers] of row.matchAll(/(\d+)([-+])(\w+)/g)) {
       const now = Number(seconds) * 1_000
-      reconnects = sign === '-' ? afterDisconnect(reconnects, peers.split(''), now) : afterConnect(reconnects, peers, now)
+      reconnects =
+        sign === '-' ? afterDisconnect(reconnects, peers.split(''), now) : afterConnect(reconnects, peers, now)
     }
     assert.equal(mustStay(reconnects), row.startsWith('stay'), row)
   }

@@ -42,17 +42,19 @@ a_connected_node_is_evicted_once_a_minute_test() ->
     ?assertMatch({[], _}, evictions(Plan, world(59999, [b@h]), Evicted)),
     ?assertMatch({Due, _}, evictions(Plan, world(60000, [b@h]), Evicted)).
 
-the_evictions_of_other_peers_count_until_the_node_is_listed_again_test() ->
+the_evictions_of_other_peers_count_from_the_removal_until_the_node_is_listed_again_test() ->
     Listed = #{disconnect => []},
-    Delisted = Listed#{delisted => [<<"b@h">>]},
+    Leaving = Listed#{left => [<<"b@h">>]},
+    Removed = #{disconnect => [{<<"b@h">>, <<"leaving">>}]},
     Surplus = #{disconnect => [{<<"b@h">>, <<"not_chosen">>}]},
     Flap = fun(Plan, Before) ->
         {_, Planned} = evictions(Plan, world(0, [b@h]), Before),
         connected(b@h, 0, disconnected(b@h, 0, Planned))
     end,
     MustStay = fun(Plans) -> rollcall_leaving:must_stay(b@h, lists:foldl(Flap, new(), Plans)) end,
-    ?assert(MustStay([Delisted, Delisted])),
-    ?assertNot(MustStay([Delisted, Delisted, Listed, Delisted])),
+    ?assert(MustStay([Removed, Leaving])),
+    ?assertNot(MustStay([Leaving, Removed])),
+    ?assertNot(MustStay([Removed, Removed, Listed, Removed])),
     ?assertNot(MustStay([Surplus, Surplus])).
 
 world(Now, Nodes) ->

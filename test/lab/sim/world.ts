@@ -1,5 +1,4 @@
 import { ageState, withoutDials } from '../../../agent/run/state-file.ts'
-import { describeError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Plan, PlanInput } from '../../../core/plan/types.ts'
 import { defaultPolicy, type Policy } from '../../../core/model/policy.ts'

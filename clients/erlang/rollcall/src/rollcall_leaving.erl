@@ -23,7 +23,7 @@
     phase = member :: member | #left{},
     %% The nodes that the last plan disconnects, with the reasons.
     removals = #{} :: #{binary() => binary()},
-    %% The nodes that it has as delisted or leaving. Any peer may evict them, so each of their disconnects counts.
+    %% Once a plan has removed a node, its evictions by other peers count too. Before that, this one may redial it.
     departing = #{} :: #{binary() => rollcall_reconnects:reconnects()},
     evicted_at = #{} :: #{node() => integer()}
 }).
@@ -109,8 +109,9 @@ evictions(#{disconnect := Disconnects} = Plan, #{now := Now, connected := Connec
 
 departing(#{disconnect := Disconnects} = Plan, #leaving{departing = Before}) ->
     Removed = [Name || {Name, Reason} <- Disconnects, Reason =/= <<"not_chosen">>],
-    Names = Removed ++ maps:get(delisted, Plan, []) ++ maps:get(left, Plan, []),
-    maps:from_list([{Name, maps:get(Name, Before, rollcall_reconnects:new())} || Name <- Names]).
+    %% A node that is listed as leaving is among the disconnects only while it is connected.
+    Kept = maps:with(Removed ++ maps:get(left, Plan, []), Before),
+    maps:merge(maps:from_keys(Removed, rollcall_reconnects:new()), Kept).
 
 %% Whether another node has been reconnected too often to be evicted again.
 -spec must_stay(node(), leaving()) -> boolean().
