@@ -68,6 +68,14 @@ export function createChecks(cluster: Cluster) {
     return connectionsOf(node(host)).flatMap(({ peer, wasAtStart }) => (wasAtStart ? peer : []))
   }
 
+  /** How many `nodedown` messages about this node each other application has received. */
+  function countNodedowns(host: number): number[] {
+    const others = cluster.nodes().filter((other) => other !== host)
+    return others.map(
+      (other) => connectionsOf(node(other)).filter((each) => each.peer === host && each.until < Infinity).length,
+    )
+  }
+
   function countRenewals(host: number): number {
     return site.log.filter((line) => line.includes('"PUT"') && line.includes(addressOf(host))).length
   }
@@ -151,6 +159,22 @@ export function createChecks(cluster: Cluster) {
       const pairs = cluster.healthyLosses().map(({ host, peer }) => [host, peer])
       const lost = pairs.filter((pair) => pair.every((host) => among?.includes(host) ?? true))
       assert.deepEqual(lost, [], `healthy connections were lost: ${lost.join(' ')}`)
+    },
+
+    /** Waits until every other node has lost this one, also if it is back. */
+    async removed(host: number): Promise<void> {
+      async function isRemoved(): Promise<boolean> {
+        await rounds(1)
+        return countNodedowns(host).every((count) => count > 0)
+      }
+      const intervalMs = deployment.runJobs ? CRON_INTERVAL_MS / 2 : LOOKUP_INTERVAL_MS
+      await until(`the removal of node ${host}`, isRemoved, { timeoutMs: 10 * CRON_INTERVAL_MS, intervalMs })
+    },
+
+    /** Guarantee 2: this node does not flap. */
+    async nodedowns(host: number, { atMost }: { atMost: number }): Promise<void> {
+      const counts = countNodedowns(host)
+      assert.ok(Math.max(...counts) <= atMost, `its peers have lost node ${host} ${counts.join()} times`)
     },
 
     /** Guarantee 2: one node of a broken pair stays out, so that all other nodes can form a mesh. */

@@ -14,6 +14,8 @@ export interface Scenario extends ClusterOptions {
   readonly slowIn?: readonly string[] | true
   /** Runs it a second time, with a registry in place of DNS. */
   readonly alsoWithRegistry?: boolean
+  /** Runs it a second time, with applications that talk. */
+  readonly alsoTalking?: boolean
   /** Keeps it out of the benchmark: it is about a report, or nodes that poll DNS have no counterpart to it. */
   readonly isTestOnly?: boolean
   run(cluster: Cluster, expect: Checks, setup: Setup): Promise<void>

@@ -12,6 +12,8 @@ import { addressOf, DNS_NAME, NODE_HOSTS, openSite, ROLLCALL_HOST, ZONE } from '
 export interface ClusterOptions extends Settings {
   /** Whether the nodes give up a silent peer after about 12 s instead of a minute. */
   readonly hasShortTicks?: boolean
+  /** Whether each application keeps sending to every peer that it has seen. */
+  readonly talks?: boolean
 }
 
 export type Cluster = Awaited<ReturnType<typeof deployCluster>>
@@ -69,7 +71,7 @@ export async function deployCluster(setup: Setup, programs: Programs, options: C
   async function boot(host: number, cookie = COOKIE): Promise<void> {
     await powerOn(host, cookie)
     const ofSetup = passive.has(host) ? [] : (deployment.flags ?? [])
-    const withApp = [...flags, ...ofSetup, '-s', 'recorder']
+    const withApp = [...flags, ...ofSetup, '-s', 'recorder', ...(options.talks ? ['-s', 'recorder', 'talk'] : [])]
     const starting = site.boot(host, { cookie, flags: withApp })
     const peer = await soon(`the application on host ${host} to start`, starting)
     running.set(host, peer)
@@ -145,11 +147,26 @@ export async function deployCluster(setup: Setup, programs: Programs, options: C
     async stop(host: number): Promise<void> {
       const endFault = beginFault([host])
       const peer = node(host)
-      await deployment.beforeStop?.(host)
+      // As the manual says, such an application would undo `rollcall leave`.
+      if (!options.talks) await deployment.beforeStop?.(host)
       await peer.stop()
       await site.end([host], 'SIGTERM')
       await powerOff(host)
       endFault()
+    },
+
+    /** Sends SIGTERM to a node whose application then drains, and returns a function that lets it end. */
+    async drain(host: number): Promise<() => Promise<void>> {
+      const peer = node(host)
+      await peer.evaluate('recorder:hold_shutdown()')
+      peer.signal('SIGTERM')
+      await until('the drain', async () => (await peer.evaluate('is_pid(whereis(draining))')) === 'true')
+      return async () => {
+        beginFault([host])
+        // The node may end before it replies.
+        await Promise.allSettled([peer.evaluate('draining ! done'), peer.stop()])
+        await powerOff(host)
+      }
     },
 
     /** Suspends a host, and returns a function that resumes it. */

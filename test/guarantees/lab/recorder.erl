@@ -1,7 +1,8 @@
 %% The application on each node. It prints what an application sees, so its record outlasts the node.
 -module(recorder).
 
--export([start/0, poll/2]).
+-export([start/0, talk/0, hold_shutdown/0, poll/2]).
+-export([start/2, stop/1]).
 
 %% Prints the peers at the application's start, and then each change.
 start() ->
@@ -25,7 +26,31 @@ watch() ->
 print(Change, Node) ->
     io:format("recorder ~s ~s ~b~n", [Change, Node, os:system_time(millisecond)]).
 
-%% The benchmark's baseline. Like dns_cluster, it dials each listed node every 5 s, and never disconnects one.
+%% Keeps sending to every peer that it has seen, at the interval of Horde's replicas.
+talk() ->
+    spawn(fun() -> talk([]) end).
+
+talk(Before) ->
+    Seen = lists:usort(nodes() ++ Before),
+    [erlang:send({replica, Node}, sync, [nosuspend]) || Node <- Seen],
+    timer:sleep(300),
+    talk(Seen).
+
+%% Starts an application that drains in a shutdown, until the process `draining' gets `done'.
+hold_shutdown() ->
+    ok = application:load({application, ?MODULE, [{mod, {?MODULE, []}}]}),
+    ok = application:start(?MODULE).
+
+start(_, _) ->
+    gen_event:start_link().
+
+stop(_) ->
+    register(draining, self()),
+    receive
+        done -> ok
+    end.
+
+%% Like dns_cluster, it dials each listed node every 5 s, and never disconnects one.
 poll(Name, Server) ->
     {ok, Ip} = inet:parse_address(Server),
     Addresses = inet_res:lookup(Name, in, a, [{nameservers, [{Ip, 53}]}], 2000),

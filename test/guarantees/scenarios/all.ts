@@ -2,11 +2,17 @@ import type { Scenario } from '../scenario.ts'
 import { DEPLOYS } from './deploys.ts'
 import { FAULTS } from './faults.ts'
 import { OUTAGES } from './outages.ts'
+import { REMOVALS } from './removals.ts'
 
 /** The longest come first. */
-export const SCENARIOS: readonly Scenario[] = [...FAULTS, ...DEPLOYS, ...OUTAGES].flatMap((scenario) =>
-  scenario.alsoWithRegistry ? [scenario, withRegistry(scenario)] : scenario,
-)
+export const SCENARIOS: readonly Scenario[] = [...FAULTS, ...REMOVALS, ...DEPLOYS, ...OUTAGES]
+  .flatMap((scenario) => (scenario.alsoWithRegistry ? [scenario, withRegistry(scenario)] : scenario))
+  .flatMap((scenario) => (scenario.alsoTalking ? [scenario, talking(scenario)] : scenario))
+
+function talking(scenario: Scenario): Scenario {
+  const slowIn = scenario.registry ? true : scenario.slowIn
+  return { ...scenario, name: `${scenario.name}, talking`, talks: true, isTestOnly: true, slowIn }
+}
 
 function withRegistry(scenario: Scenario): Scenario {
   const slowIn = scenario.slowIn === true || ['sidecars', 'cron per node']

@@ -53,6 +53,7 @@ export const DEPLOYS: readonly Scenario[] = [
   },
   {
     name: 'rolling deploy',
+    alsoTalking: true,
     slowIn: ['cron', 'cron per node'],
     alsoWithRegistry: true,
     nodes: [1, 2, 3],
@@ -71,6 +72,7 @@ export const DEPLOYS: readonly Scenario[] = [
           await cluster.stop(old)
           await cluster.delist(old)
           await expect.rounds(1)
+          await expect.nodedowns(old, { atMost: 1 })
         }
         await expect.quietSince(earlier)
       })
@@ -80,6 +82,7 @@ export const DEPLOYS: readonly Scenario[] = [
   },
   {
     name: 'scale to one and back',
+    alsoTalking: true,
     slowIn: ['cron', 'cron per node'],
     alsoWithRegistry: true,
     nodes: [1, 2, 3],

@@ -1,0 +1,57 @@
+// The sources drop a node that still runs.
+import type { Scenario } from '../scenario.ts'
+
+const COMMON = {
+  // Cron needs three minutes for a removal.
+  slowIn: ['cron', 'cron per node'],
+  alsoTalking: true,
+  isTestOnly: true,
+  policy: { grace: '15s' },
+}
+
+export const REMOVALS: readonly Scenario[] = [
+  delisted('delisted node that keeps running', 'boot'),
+  { ...delisted('delisted node without rollcall', 'bootPassive'), slowIn: ['controller', ...COMMON.slowIn] },
+  {
+    ...COMMON,
+    name: 'delisted node that drains',
+    nodes: [1, 2, 3, 4, 5],
+    policy: { ...COMMON.policy, budget: 0.5 },
+    async run(cluster, expect) {
+      await expect.fine(1)
+      const finish = await cluster.drain(4)
+      await cluster.delist(4)
+      await expect.rounds(2)
+      // The removal of a node that was delisted later shows that the delay has passed.
+      await cluster.delist(5)
+      await expect.removed(5)
+      await expect.noHarm([1, 2, 3, 4])
+      await finish()
+    },
+  },
+]
+
+function delisted(name: string, start: 'boot' | 'bootPassive'): Scenario {
+  return {
+    ...COMMON,
+    name,
+    nodes: [1, 2, 3],
+    async run(cluster, expect, { isCentral }) {
+      const { talks } = cluster.options
+      await cluster.list(4)
+      await expect.recovery(() => cluster[start](4))
+      await expect.rounds(2)
+      await cluster.delist(4)
+      await expect.removed(4)
+      await expect.rounds()
+      await expect.rounds()
+      await expect.mesh(talks ? [1, 2, 3, 4] : [1, 2, 3])
+      // Each of the three peers decides on an eviction in its own time, and redials the node until then.
+      const removers = cluster.isPassive(4) && !isCentral ? 3 : 1
+      await expect.nodedowns(4, { atMost: talks ? removers + 1 : removers })
+      await expect.noHarm([1, 2, 3])
+      await expect.recovery(() => cluster.list(4))
+      await expect.ready(1)
+    },
+  }
+}
