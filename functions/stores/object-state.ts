@@ -1,16 +1,17 @@
 // The saved state (cache/saved-state.ts) of a Durable Object, in a table beside its leases.
 import type { Log } from '../../runtime/log.ts'
-import { VERSION } from '../../runtime/version.ts'
 import type { SavedState } from '../cache/saved-state.ts'
 import type { ObjectStorage } from './durable-object.ts'
 
 interface Row {
   readonly value: unknown
   readonly until: number
-  /** A release ignores the rows of another, so their format can change. */
+  /** Rows of another format are ignored. */
   readonly version: string
 }
 
+// The release that introduced this format. The rows outlast an upgrade, in case a source is down just then.
+const FORMAT = '0.5.0'
 // Without a rowid the key needs no index, which would double the billed rows.
 const CREATE = 'CREATE TABLE IF NOT EXISTS saved (key TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID'
 const UPSERT = 'INSERT INTO saved (key, value) VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value'
@@ -18,7 +19,7 @@ const UPSERT = 'INSERT INTO saved (key, value) VALUES (?, ?) ON CONFLICT (key) D
 /** Reads the whole table. If the storage fails, the state is kept in memory, so that no request fails for it. */
 export function openObjectState({ sql }: ObjectStorage, log: Log): SavedState {
   const rows = new Map<string, Row>()
-  const isCurrent = ({ until, version }: Row) => Date.now() <= until && version === VERSION
+  const isCurrent = ({ until, version }: Row) => Date.now() <= until && version === FORMAT
 
   function withStorage(work: () => void): void {
     try {
@@ -50,7 +51,7 @@ export function openObjectState({ sql }: ObjectStorage, log: Log): SavedState {
     },
 
     set(key, value, keepMs) {
-      const row = { value, until: Date.now() + keepMs, version: VERSION }
+      const row = { value, until: Date.now() + keepMs, version: FORMAT }
       rows.set(key, row)
       withStorage(() => {
         sql.exec(UPSERT, key, JSON.stringify(row))

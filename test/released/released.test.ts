@@ -13,7 +13,6 @@ import { matches } from '../../core/common/glob.ts'
 import { parseConfig } from '../../core/config/config.ts'
 import { parseState } from '../../core/plan/state-schema.ts'
 import { openObjectState } from '../../functions/stores/object-state.ts'
-import { VERSION } from '../../runtime/version.ts'
 import { exampleEnv as env } from '../support/documents.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { createMemoryLog } from '../support/scripted.ts'
@@ -155,12 +154,11 @@ async function assertUsableCache(path: string): Promise<void> {
   const rows = readRows().map(({ key, value }) => ({ key, ...JSON.parse(String(value)) }))
   const log = createMemoryLog()
   const saved = openObjectState(storage, log)
-  for (const { key, value, version } of rows) assert.deepEqual(saved.get(key), version === VERSION ? value : undefined)
+  for (const { key, value } of rows) assert.deepEqual(saved.get(key), value)
 
-  // The table outlasts an upgrade, and the first write deletes the rows of other versions.
   saved.set('new', 1, 1_000)
   assert.equal(openObjectState(storage, log).get('new'), 1)
-  assert.equal(readRows().length, rows.filter(({ version }) => version === VERSION).length + 1)
+  assert.equal(readRows().length, rows.length + 1)
   assert.deepEqual(log.lines, [])
 }
 
