@@ -10,7 +10,7 @@ import { withTimeout } from '../../runtime/with-timeout.ts'
 import type { PeerLinks } from '../distributions/erlang/peer-links.ts'
 import { haveStrayLink } from './cluster-view.ts'
 import { GLOBAL_MS, type Joins } from './joins/run-joins.ts'
-import { connectedPeers, runningWithout } from './cluster-facts.ts'
+import { connectedPeers, hasRunningPeer, runningWithout } from './cluster-facts.ts'
 import type { NodeAddress } from './node-record.ts'
 import { notResponding } from './node-handle.ts'
 import type { ClusterContext } from './node-table.ts'
@@ -59,6 +59,12 @@ export function createConnectedNodes(
   /** While others join, a member can drop out of the largest mesh for a moment. If it responds, it has not left. */
   function isStillIn(node: NodeName): boolean {
     return table.isInMesh(node) || (views.has(node) && joins.isConnecting(table.groupOf(node)))
+  }
+
+  function notePeers(node: NodeName): void {
+    const record = records.get(node)
+    if (record === undefined || record.hadPeer) return
+    if (hasRunningPeer(node, table.groupOf(node))) table.update(record, { hadPeer: true })
   }
 
   /** Throws `name_in_use` if another agent with this name has the nodes. This one then knows nothing about the mesh. */
@@ -118,19 +124,22 @@ export function createConnectedNodes(
         ...meshOf(table.groups().filter((group) => group.isMeshKnown())),
         ...[...connected].filter(isStillIn),
       ])
+      connected.forEach(notePeers)
       return [...connected]
     },
 
     /**
      * Asks a node whether it is still connected, and has `minPeers` peers if that many may be running. Rejects with the
-     * cause if not. Without `minPeers`, only a new node needs a peer: one that has joined may be the last one left.
+     * cause if not. Without `minPeers`, only a new node needs a peer: any other may be the last one left.
      */
     async confirm(this: void, node: NodeName): Promise<void> {
       const peers = await confirmedPeers(node)
       const isIn = isStillIn(node) && (table.isInMesh(node) || peers.length > 0)
       if (!isIn) throw new RollcallError('not_connected', `${node} is not connected to all other nodes.`)
       const others = runningWithout(node, facts()).filter((other) => !peers.includes(other))
-      const required = settings.minPeers ?? (records.get(node)?.joinedAt === undefined ? 1 : 0)
+      const { hadPeer, joinedAt } = records.get(node) ?? {}
+      const isNew = !hadPeer && joinedAt === undefined
+      const required = settings.minPeers ?? (isNew ? 1 : 0)
       if (peers.length >= required || others.length === 0) return
       const shortage = `${node} has ${peers.length} of the ${required} peers that minPeers requires`
       throw new RollcallError('not_connected', `${shortage}, and ${listNames(others)} may be running.`)

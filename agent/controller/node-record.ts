@@ -142,6 +142,8 @@ export interface NodeProgress {
   /** The `global:sync` that this attempt waits for. */
   readonly sync?: SyncProgress | undefined
   readonly boot?: BootProgress | undefined
+  /** Whether this incarnation was reported as connected to a peer. That precedes `joinedAt` by a `global:sync`. */
+  readonly hadPeer?: boolean
 }
 
 /** One node that the controller wants to watch. */
@@ -180,7 +182,12 @@ export interface NodeRecord extends NodeProgress {
 }
 
 /** Resets the fields that describe one incarnation of a node. */
-export const NEW_INCARNATION: Partial<NodeRecord> = { joinedAt: undefined, stoppingAt: undefined, side: undefined }
+export const NEW_INCARNATION: Partial<NodeRecord> = {
+  hadPeer: false,
+  joinedAt: undefined,
+  stoppingAt: undefined,
+  side: undefined,
+}
 
 /**
  * A node counts as silent after this many heartbeats without a response. By then heartbeat.ts has closed the connections to all hosts that are gone,
