@@ -60,6 +60,14 @@ export const EXCEPTIONS: readonly Exception[] = [
   },
   {
     guarantee: 'Readiness causes no outage',
+    setups: ['function'],
+    reason:
+      "If the only node's host dies, its successor cannot tell that from a firewall. It is unready until the sources drop the old node: up to 42 s with a registry",
+    // No check asserts a time.
+    checks: [],
+  },
+  {
+    guarantee: 'Readiness causes no outage',
     setups: ['cron', 'cron per node'],
     reason: 'Nothing runs between jobs to answer a readiness probe, so no node is held back',
     checks: ['ready', 'notReady'],

@@ -1,7 +1,7 @@
 // A scenario is written once, and runs against every setup.
 import assert from 'node:assert/strict'
 import { type Checks, createChecks } from './checks.ts'
-import { withExceptions } from './exceptions.ts'
+import { withExceptions, withoutPlatform } from './exceptions.ts'
 import { type Cluster, type ClusterOptions, deployCluster } from './lab/cluster.ts'
 import type { Programs } from './lab/programs.ts'
 import type { Setup } from './setups.ts'
@@ -10,6 +10,8 @@ export interface Scenario extends ClusterOptions {
   readonly name: string
   /** The nodes that form a mesh before it begins. */
   readonly nodes: readonly number[]
+  /** The setups that it applies to, on any platform. By default, all. */
+  readonly onlyIn?: readonly string[]
   /** The setups for which only the full run has it, or true for all. */
   readonly slowIn?: readonly string[] | true
   /** Runs it a second time, with a registry in place of DNS. */
@@ -32,7 +34,9 @@ const ROUTINE = /"(msg|message)":"request"|{"usage":/
 /** A central setup registers no node, so it has no scenario with a registry. */
 export function cellsOf(scenarios: readonly Scenario[], setups: readonly Setup[]): Cell[] {
   const cells = scenarios.flatMap((scenario) => setups.map((setup) => ({ scenario, setup })))
-  return cells.filter(({ scenario, setup }) => !(scenario.registry && setup.isCentral))
+  return cells
+    .filter(({ scenario, setup }) => !(scenario.registry && setup.isCentral))
+    .filter(({ scenario, setup }) => scenario.onlyIn?.includes(withoutPlatform(setup.name)) ?? true)
 }
 
 /** Forms the cell's cluster, and passes it to `use`. An error gets the cluster's log. */

@@ -7,13 +7,15 @@ import { soon, until } from '../../support/until.ts'
 import type { Settings, Setup } from '../setups.ts'
 import type { Programs } from './programs.ts'
 import { type Fault, healthyLosses, peersOf } from './record.ts'
-import { addressOf, DNS_NAME, NODE_HOSTS, openSite, ROLLCALL_HOST, ZONE } from './site.ts'
+import { addressOf, DNS_HOST, DNS_NAME, NODE_HOSTS, openSite, ROLLCALL_HOST, ZONE } from './site.ts'
 
 export interface ClusterOptions extends Settings {
   /** Whether the nodes give up a silent peer after about 12 s instead of a minute. */
   readonly hasShortTicks?: boolean
   /** Whether each application keeps sending to every peer that it has seen. */
   readonly talks?: boolean
+  /** Whether each node also dials the addresses in DNS, as dns_cluster does. */
+  readonly pollsDns?: boolean
 }
 
 export type Cluster = Awaited<ReturnType<typeof deployCluster>>
@@ -33,6 +35,8 @@ export async function deployCluster(setup: Setup, programs: Programs, options: C
   })
   const ticks = options.hasShortTicks ? ['-kernel', 'net_ticktime', '12'] : []
   const flags = [...ONE_LINE_LOG, ...ticks, ...programs.flags]
+  const talk = options.talks ? ['-s', 'recorder', 'talk'] : []
+  const poll = options.pollsDns ? ['-eval', `spawn(recorder, poll, ["${DNS_NAME}", "${addressOf(DNS_HOST)}"])`] : []
   const poweredOn = new Set<number>()
   const running = new Map<number, Peer>()
   const suspended = new Set<number>()
@@ -71,7 +75,7 @@ export async function deployCluster(setup: Setup, programs: Programs, options: C
   async function boot(host: number, cookie = COOKIE): Promise<void> {
     await powerOn(host, cookie)
     const ofSetup = passive.has(host) ? [] : (deployment.flags ?? [])
-    const withApp = [...flags, ...ofSetup, '-s', 'recorder', ...(options.talks ? ['-s', 'recorder', 'talk'] : [])]
+    const withApp = [...flags, ...poll, ...ofSetup, '-s', 'recorder', ...talk]
     const starting = site.boot(host, { cookie, flags: withApp })
     const peer = await soon(`the application on host ${host} to start`, starting)
     running.set(host, peer)

@@ -1,4 +1,5 @@
 // A node, a host or the network between the nodes fails.
+import { HOLD_LOCK } from '../../peers/erlang/hanging-sync.ts'
 import { ROLLCALL_HOST } from '../lab/site.ts'
 import type { Scenario } from '../scenario.ts'
 
@@ -65,6 +66,39 @@ export const FAULTS: readonly Scenario[] = [
       await expect.recovery(() => cluster.boot(2))
       await expect.fine(1)
       await expect.noHarm()
+    },
+  },
+  {
+    name: 'host without power before the first sync',
+    // A client is not ready before that sync.
+    onlyIn: ['controller', 'sidecars'],
+    slowIn: ['sidecars'],
+    isTestOnly: true,
+    nodes: [],
+    hasShortTicks: true,
+    async run(cluster, expect) {
+      await cluster.start(1, 2)
+      await cluster.node(2).evaluate(HOLD_LOCK)
+      await expect.recovery(() => cluster.startRollcall())
+      await expect.ready(1)
+      await cluster.powerOff(2)
+      await cluster.untilApart([1], [2])
+      await expect.rounds()
+      await expect.ready(1)
+    },
+  },
+  {
+    name: 'successor of an only node without power',
+    onlyIn: ['function'],
+    slowIn: true,
+    isTestOnly: true,
+    nodes: [1],
+    registry: {},
+    async run(cluster, expect) {
+      await expect.fine(1)
+      await cluster.powerOff(1)
+      await cluster.start(2)
+      await expect.ready(2)
     },
   },
   {

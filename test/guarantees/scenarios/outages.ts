@@ -131,6 +131,28 @@ export const OUTAGES: readonly Scenario[] = [
     },
   },
   {
+    name: 'rollout with DNS polling while new nodes cannot reach the function',
+    onlyIn: ['function'],
+    alsoTalking: true,
+    isTestOnly: true,
+    pollsDns: true,
+    nodes: [1, 2],
+    registry: {},
+    async run(cluster, expect) {
+      const heal = cluster.split([3, 4], [ROLLCALL_HOST])
+      for (const old of [1, 2]) {
+        await expect.recovery(() => cluster.start(old + 2))
+        await expect.ready(old + 2)
+        await cluster.stop(old)
+        await cluster.delist(old)
+      }
+      await expect.mesh([3, 4])
+      heal()
+      await expect.fine(3)
+      await expect.noHarm()
+    },
+  },
+  {
     name: 'one renewal gets a 503 with a long Retry-After',
     isTestOnly: true,
     nodes: [],

@@ -1,9 +1,14 @@
 // A node that must stay unready starts before one that becomes ready, so the second shows that the time has passed.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { openCluster } from '../../../support/cluster.ts'
 import { nowhere, responds, serveLoopback } from '../../../support/loopback.ts'
 import { joinReleases } from '../../../support/otp.ts'
+import { until } from '../../../support/until.ts'
 import { labSuite, openLab, startAlone, statusOf, untilStatus } from './client-lab.ts'
+
+// The members never drop a dead node.
+const NO_TICKS = ['-kernel', 'net_ticktime', '3600']
 
 for (const otp of joinReleases) {
   describe(`ready, on OTP ${otp}`, labSuite(otp), () => {
@@ -50,6 +55,53 @@ for (const otp of joinReleases) {
       assert.equal(await statusOf(held, 'ready'), 'false')
       heal()
       await untilStatus(held, 'ready', 'true')
+    })
+
+    for (const listed of [
+      [1, 2, 3],
+      [1, 3],
+    ]) {
+      it(`does not wait for a dead member, which the health names, with ${listed.join()} listed`, async (t) => {
+        const lab = await openLab(t, otp, { listed, flags: NO_TICKS })
+        const [survivor, dead] = await lab.cluster([1, 2])
+        await survivor.evaluate('global:sync()')
+        lab.split([2], [1, 3, 7])
+        // As a broadcasting application does, fill the buffer of the connection.
+        await survivor.evaluate(`spawn(fun Send() -> {replica, '${dead.node}'} ! <<0:800000>>, Send() end)`)
+        const added = await lab.boot(3)
+        await lab.start(added)
+        await untilStatus(added, 'ready', 'true')
+        assert.equal(await added.evaluate('nodes()'), `['${survivor.node}']`)
+        assert.equal(await statusOf(added, 'joined'), 'false')
+        const health = async () => JSON.parse((await lab.get('/v1/topologies/web/health')).body)
+        await until('the fault', async () => /does not respond/.test((await health()).message))
+        const { reasons, members } = await health()
+        assert.deepEqual(reasons[0].nodes, [dead.node])
+        assert.equal(members.find(({ node }) => node === added.node).status, 'connected')
+      })
+    }
+
+    it('stays false beside a dead member while a running one is missing, or minPeers is not met', async (t) => {
+      async function assertUnready(web: object, unreachable: number[]): Promise<void> {
+        const lab = await openLab(t, otp, { web, flags: NO_TICKS })
+        for (const member of await lab.cluster([1, 2, 3])) await member.evaluate('global:sync()')
+        lab.split([3], [1, 2, 4, 7])
+        for (const host of unreachable) lab.split([4], [host])
+        const added = await lab.boot(4)
+        await lab.start(added, 'join_check => false')
+        await untilStatus(added, 'troubles', /global:sync waits/)
+        assert.equal(await statusOf(added, 'ready'), 'false')
+      }
+      await Promise.all([assertUnready({}, [2]), assertUnready({ policy: { minPeers: 3 } }, [])])
+    })
+
+    it('is true with neither distribution nor a URL, and false with only one of them', async (t) => {
+      const { boot } = await openCluster(t, { otp })
+      const [local, named] = await Promise.all([boot('a@127.0.0.1', { isDistributed: false }), boot('b@127.0.0.1')])
+      const ready = (options: string) => `ignore = rollcall:start_link(${options}), maps:get(ready, rollcall:status())`
+      assert.equal(await local.evaluate(ready('nil')), 'true')
+      assert.equal(await local.evaluate(ready(`#{url => "${await nowhere()}", topology => web}`)), 'false')
+      assert.equal(await named.evaluate(ready('#{url => ignore}')), 'false')
     })
 
     it('outlasts being delisted and a restart by the supervisor, and ends with leave()', async (t) => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { after, before, suite, type TestContext, test } from 'node:test'
 import { createAgent } from '../../../../agent/agent.ts'
+import { LEAVE } from '../../../../agent/distributions/adapter.ts'
 import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
 import type { Distribution } from '../../../../agent/distributions/distribution.ts'
 import { distributionOf } from '../../../../agent/distributions/member.ts'
@@ -106,6 +107,25 @@ for (const otp of releases) {
         receive _ -> ok end`)
       await c.evaluate(`net_kernel:connect_node('${a.node}')`)
       await linked(c, 0)
+    })
+
+    test('stays once it was reconnected twice, also if each leave is a cron job of its own', async (t) => {
+      const [a, b] = [await start(t), await start(t)]
+      async function runJob(step: (agent) => Promise<void>): Promise<void> {
+        await b.evaluate(`net_kernel:connect_node('${a.node}'), global:sync()`)
+        const agent = await sidecar(t, a)
+        await step(agent).finally(() => agent.close())
+      }
+      async function leave(agent): Promise<void> {
+        await agent[LEAVE]([b.node], 'removal')
+        await linked(b, 0)
+      }
+      await runJob(leave)
+      await runJob(leave)
+      await assert.rejects(runJob(leave), { code: 'eviction_undone' })
+      await linked(b, 1)
+      await runJob((agent) => agent.stay())
+      await runJob(leave)
     })
 
     test('keeps the connection of a node without an agent, as of one with an older agent', async (t) => {

@@ -1,0 +1,110 @@
+// The client in an application that talks to its peers, and drains when it stops.
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { describe, it } from 'node:test'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
+import { joinReleases } from '../../../support/otp.ts'
+import { until } from '../../../support/until.ts'
+import type { Peer } from '../erlang.ts'
+import { type Lab, labSuite, logOf, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
+import { type ClientVersion, loadChanged, lossesOf, missingClient, sharedModule } from './erlang-client.ts'
+
+const SHORT_DRAIN = { web: { interval: '1s', policy: { drain: '2s' } } }
+
+const talkTo = ({ node }: Peer) => `spawn(fun Send() -> {replica, '${node}'} ! sync, timer:sleep(300), Send() end)`
+const untilPrints = (peer: Peer, text: string) => until(text, () => peer.output().includes(text), { hint: peer.output })
+const countLogged = async (peer: Peer, text: string) => (await logOf(peer)).split(text).length - 1
+
+for (const otp of joinReleases) {
+  async function startShop(lab: Lab, host: number, client?: ClientVersion): Promise<Peer> {
+    const directory = await sharedModule(otp, join(import.meta.dirname, 'shop.erl'))
+    const peer = await lab.boot(host, { client, flags: ['-pa', directory, '-kernel', 'logger_level', 'info'] })
+    await peer.evaluate(`shop:boot(#{${lab.clientOptions(PATIENT)}})`)
+    return peer
+  }
+
+  async function drain(peer: Peer): Promise<void> {
+    peer.signal('SIGTERM')
+    await untilPrints(peer, 'draining')
+  }
+
+  describe(`an application with the client, on OTP ${otp}`, labSuite(otp), () => {
+    it('gets the messages sent on nodeup, and both nodes log the arrival once', async (t) => {
+      const lab = await openLab(t, otp)
+      const nodes = [await startShop(lab, 1), await startShop(lab, 2)]
+      for (const [node, peer] of [nodes, nodes.toReversed()]) {
+        await untilPrints(node, `state from ${peer.node}`)
+        await untilPrints(node, `rollcall: connected to ${peer.node}`)
+        await untilStatus(node, 'formed', 'true')
+        assert.equal(await countLogged(node, 'rollcall: connected to'), 1)
+      }
+    })
+
+    it('can count each event', async (t) => {
+      const lab = await openLab(t, otp)
+      const [node] = await lab.cluster(
+        [1],
+        {},
+        'on_event => fun(Event, Values, _) -> ets:insert(events, {Event, Values}) end',
+      )
+      await node.evaluate('rollcall:leave(), rollcall_events:flush()')
+      assert.equal(
+        await node.evaluate('lists:usort([Values || {_, Values} <- ets:tab2list(events)])'),
+        '[#{count => 1}]',
+      )
+    })
+
+    for (const client of ['0.4.0', '0.5.0'] as const) {
+      const skip = missingClient(client)
+
+      it(`stays after two leaves until its client restarts, beside a talking node of ${client}`, {
+        skip,
+      }, async (t) => {
+        const lab = await openLab(t, otp, SHORT_DRAIN)
+        const [peer, node] = [await startShop(lab, 1, client), await lab.boot(2)]
+        await lab.start(node, PATIENT)
+        await peer.evaluate(`register(talker, ${talkTo(node)})`)
+        await node.evaluate('rollcall:leave()')
+        await untilStatus(node, 'troubles', /Something reconnects.*Stop the node/)
+        await untilPrints(peer, 'it has its own client')
+        assert.equal(await lossesOf([peer]), 2)
+        assert.equal(await countLogged(node, 'Something reconnects'), 1)
+
+        await peer.evaluate('exit(whereis(talker), kill)')
+        await node.evaluate('[supervisor:Step(kernel_sup, rollcall) || Step <- [terminate_child, restart_child]]')
+        assert.doesNotMatch(await statusOf(node, 'troubles'), /Something reconnects/)
+        assert.equal(await node.evaluate('rollcall:leave(), nodes()'), '[]')
+      })
+
+      it(`keeps its peers while it drains, also a later one of ${client}`, { skip }, async (t) => {
+        const lab = await openLab(t, otp, SHORT_DRAIN)
+        const [peer, node] = [await startShop(lab, 1), await startShop(lab, 2)]
+        await drain(node)
+        const later = await startShop(lab, 3, client)
+        await untilPrints(later, 'it has its own client')
+        await untilFullMesh([peer, node, later])
+        assert.equal(await lossesOf([peer, node, later]), 0)
+        assert.doesNotMatch(await logOf(peer), /WARNING/)
+      })
+    }
+
+    it('does not evict a draining node of 0.5.0', { skip: missingClient('0.5.0') }, async (t) => {
+      const lab = await openLab(t, otp)
+      const [peer, old] = [await startShop(lab, 1), await startShop(lab, 2, '0.5.0')]
+      await drain(old)
+      assert.equal(await peer.evaluate(`rollcall_mesh:evict('${old.node}', <<"leaving">>)`), 'stopping')
+      assert.equal(await lossesOf([peer]), 0)
+    })
+
+    it('evicts a node without a client twice, and then warns', async (t) => {
+      const plan = `disconnect app@10.77.0.2 leaving\nrecheck 100\nstate {}\n`
+      const lab = await openLab(t, otp, { listed: [], fetch: async () => new Response(plan) })
+      const [node, bare] = await Promise.all([lab.boot(1), lab.boot(2)])
+      await loadChanged(node, 'rollcall_leaving', ['EVICT_AGAIN, 60000', 'EVICT_AGAIN, 2000'])
+      await lab.start(node)
+      await node.evaluate(talkTo(bare))
+      await untilStatus(node, 'troubles', /Something reconnects/)
+      assert.equal(await lossesOf([bare]), 2)
+    })
+  })
+}
