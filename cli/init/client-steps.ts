@@ -38,7 +38,7 @@ interface ClientSettings {
   readonly registers: boolean
 }
 
-const POSITION = 'before every child that needs the cluster'
+const POSITION = 'after those that peers address on nodeup, and before singletons and the endpoint'
 const NO_REGISTRY = 'Without a registry source, the status is often unknown on this host: docs/guides/health.md#limits.'
 const NO_PROJECT =
   'No BEAM project was found here, so the steps are for Elixir. For Erlang and Gleam, see clients/erlang/README.md. ' +
@@ -60,7 +60,7 @@ export function clientSteps({ directory, served, project, release }: ClientConte
   const remarks = [
     language === undefined && NO_PROJECT,
     others.length > 0 && `These lines are for the topology ${settings.topology}. Each node joins one topology.`,
-    clusterings.length > 0 && 'Remove the old clustering library once the nodes connect: docs/guides/migrating.md.',
+    clusterings.length > 0 && 'Remove the old clustering library once the nodes connect. dns_cluster may stay: docs/guides/migrating.md.',
     !settings.registers && NO_REGISTRY,
     sources.some(usesPublicDns) && 'On this host, the dns source resolves only public names.',
     ...new Set(Object.values(release.compared).flatMap(({ warnings }) => warnings)),

@@ -4,7 +4,8 @@ defmodule Shop.Application do
   @impl true
   def start(_type, _args) do
     children = [
-      # The client comes first, because its start waits for the peers.
+      # Processes that peers address on nodeup, such as Phoenix.PubSub, go above the client.
+      # Singletons and the endpoint go below it, because its start waits for the peers.
       {:rollcall,
        url: System.get_env("ROLLCALL_URL"),
        token: fn -> System.get_env("ROLLCALL_TOKEN") end,
