@@ -1,8 +1,8 @@
 // Notices that a removal does not last, so that it is not repeated without end.
 //
 // Any message to a node reconnects it, so it cannot be kept out of an application that still talks to it. Once it has
-// been reconnected within a minute, twice in a row, it stays. Only the connections that the removal closed count: any
-// other peer may be a remote shell, or may have dialled because it had no leave notice yet.
+// been reconnected within a minute, twice in a row, it stays. A new peer restarts the count: it has dialled because it
+// had no leave notice, and brings the others with it.
 //
 // rollcall_reconnects.erl in the Erlang client has the same rule.
 import type { NodeName } from '../../core/model/node-name.ts'
@@ -29,11 +29,11 @@ export function afterDisconnect(before: Reconnects, nodes: readonly NodeName[], 
   return { ...before, peers: [...new Set([...before.peers, ...nodes])], disconnectedAt: now, isOut: true }
 }
 
-/** Records a new connection. */
+/** Records a new connection to a peer. A guest, such as a remote shell, must not restart the count. */
 export function afterConnect(before: Reconnects, node: NodeName, now: number): Reconnects {
-  if (!before.isOut) return before
-  if (now - before.disconnectedAt > RECONNECT_WINDOW_MS) return NO_RECONNECTS
-  return before.peers.includes(node) ? { ...before, count: before.count + 1, isOut: false } : before
+  if (before.isOut && now - before.disconnectedAt > RECONNECT_WINDOW_MS) return NO_RECONNECTS
+  if (!before.peers.includes(node)) return { ...before, count: 0, isOut: false }
+  return before.isOut ? { ...before, count: before.count + 1, isOut: false } : before
 }
 
 /** Whether the node is not to be disconnected again. */

@@ -60,7 +60,8 @@ export function clientSteps({ directory, served, project, release }: ClientConte
   const remarks = [
     language === undefined && NO_PROJECT,
     others.length > 0 && `These lines are for the topology ${settings.topology}. Each node joins one topology.`,
-    clusterings.length > 0 && 'Remove the old clustering library once the nodes connect. dns_cluster may stay: docs/guides/migrating.md.',
+    clusterings.length > 0 &&
+      'Remove the old clustering library once the nodes connect. dns_cluster may stay: docs/guides/migrating.md.',
     !settings.registers && NO_REGISTRY,
     sources.some(usesPublicDns) && 'On this host, the dns source resolves only public names.',
     ...new Set(Object.values(release.compared).flatMap(({ warnings }) => warnings)),

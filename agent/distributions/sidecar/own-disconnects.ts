@@ -29,7 +29,7 @@ export function createOwnDisconnects(sidecar: SidecarConnection, clock: Clock) {
     call(connection, 'persistent_term', 'put', [COUNT_KEY, count])
 
   function noteUp(node: NodeName): void {
-    reconnects = afterConnect(reconnects, node, clock.now())
+    if (!mustStay(reconnects)) reconnects = afterConnect(reconnects, node, clock.now())
   }
 
   /** Runs one step at a time, so that each sees the count of the last. */
@@ -46,12 +46,15 @@ export function createOwnDisconnects(sidecar: SidecarConnection, clock: Clock) {
 
   async function restore(connection: Connection): Promise<void> {
     if (connection === restoredOn) return
-    if ((await peersOf(connection)).length === 0) await reset(connection)
-    reconnects = { ...NO_RECONNECTS, count: Number(await call(connection, 'persistent_term', 'get', [COUNT_KEY, 0])) }
+    const peers = await peersOf(connection)
+    if (peers.length === 0) await reset(connection)
+    const count = Number(await call(connection, 'persistent_term', 'get', [COUNT_KEY, 0]))
+    reconnects = { ...NO_RECONNECTS, count, peers }
     restoredOn = connection
   }
 
   async function disconnect(connection: Connection): Promise<NodeName[]> {
+    for (const node of await peersOf(connection)) noteUp(node)
     if (cause === 'none') return []
     if (cause !== 'pair' && mustStay(reconnects)) {
       await sidecar.refuseEvictions()
@@ -67,7 +70,11 @@ export function createOwnDisconnects(sidecar: SidecarConnection, clock: Clock) {
   }
 
   return {
-    noteUp,
+    /** Takes any new connection. Only `disconnect` can tell a new peer from a hidden node. */
+    noteUp(node: NodeName): void {
+      if (reconnects.peers.includes(node)) noteUp(node)
+    },
+
     /** Resolves with the nodes that were connected. Rejects with `eviction_undone` if the node must stay. */
     disconnect: () => enqueue(disconnect),
 

@@ -5,14 +5,15 @@
 -define(COMPLETE, #{requested_at => 1, is_complete => true}).
 -define(PARTIAL, #{requested_at => 1, is_complete => false}).
 
-a_plan_from_before_the_reconnect_does_not_make_it_leave_again_test() ->
-    {wait, Waiting} = again(?COMPLETE, 3, connected(b@h, 2, leave(omitted, 0, new()))),
-    ?assertMatch({leave, _}, again(#{requested_at => 3, is_complete => true}, 4, Waiting)).
+a_plan_from_before_the_reconnect_has_settled_does_not_make_it_leave_again_test() ->
+    {{wait, 1000}, Waiting} = again(?COMPLETE, 3, connected(b@h, 2, leave(omitted, 0, new()))),
+    ?assertMatch({{wait, 1000}, _}, again(asked, 1001, Waiting)),
+    ?assertMatch({leave, _}, again(#{requested_at => 1002, is_complete => true}, 1003, Waiting)).
 
 after_5_minutes_it_leaves_again_only_if_it_is_sure_test() ->
     Left = leave(omitted, 0, new()),
     ?assertMatch({leave, _}, again(?PARTIAL, 299999, Left)),
-    ?assertMatch({wait, _}, again(?PARTIAL, 300000, Left)),
+    ?assertMatch({{wait, never}, _}, again(?PARTIAL, 300000, Left)),
     ?assertMatch({leave, _}, again(?COMPLETE, 300000, Left)),
     ?assertMatch({leave, _}, again(asked, 300000, leave(asked, 0, Left))).
 
@@ -23,7 +24,7 @@ a_node_stays_as_the_table_says_test_() ->
 
 verdict(Steps) ->
     Leaving = lists:foldl(fun step/2, leave(asked, 0, new()), string:lexemes(Steps, " ")),
-    element(1, again(asked, 0, Leaving)).
+    element(1, again(asked, 3600000, Leaving)).
 
 step(Step, Leaving) ->
     case string:to_integer(Step) of
@@ -31,9 +32,10 @@ step(Step, Leaving) ->
         {Seconds, "+" ++ Peer} -> connected(list_to_atom(Peer), 1000 * Seconds, Leaving)
     end.
 
-a_peer_that_is_back_before_the_leave_has_ended_counts_test() ->
+peers_that_are_back_at_once_count_and_no_new_one_ends_the_stay_test() ->
     Close = fun(Leaving) -> closed([b@h], world(0, [b@h]), Leaving) end,
-    ?assertMatch({stay, _}, again(asked, 0, Close(Close(leave(asked, 0, new()))))).
+    {stay, Staying} = again(asked, 0, Close(Close(leave(asked, 0, new())))),
+    ?assertMatch({stay, _}, again(asked, 9000, connected(c@h, 1, Staying))).
 
 a_connected_node_is_evicted_once_a_minute_test() ->
     Plan = #{disconnect => [{<<"b@h">>, <<"absent">>}, {<<"c@h">>, <<"absent">>}]},

@@ -26,15 +26,21 @@ watch() ->
 print(Change, Node) ->
     io:format("recorder ~s ~s ~b~n", [Change, Node, os:system_time(millisecond)]).
 
-%% Keeps sending to every peer that it has seen, at the interval of Horde's replicas.
+%% Keeps sending to every peer that it has seen, at the interval of Horde's replicas. Each change restarts the interval:
+%% a reconnect that overtakes global's reports of the disconnect would make OTP close further connections by chance.
 talk() ->
-    spawn(fun() -> talk([]) end).
+    spawn(fun() ->
+        ok = net_kernel:monitor_nodes(true),
+        talk(nodes())
+    end).
 
-talk(Before) ->
-    Seen = lists:usort(nodes() ++ Before),
-    [erlang:send({replica, Node}, sync, [nosuspend]) || Node <- Seen],
-    timer:sleep(300),
-    talk(Seen).
+talk(Seen) ->
+    receive
+        {_, Node} -> talk(lists:usort([Node | Seen]))
+    after 300 ->
+        [erlang:send({replica, Node}, sync, [nosuspend]) || Node <- Seen],
+        talk(Seen)
+    end.
 
 %% Starts an application that drains in a shutdown, until the process `draining' gets `done'.
 hold_shutdown() ->

@@ -7,6 +7,8 @@
 
 %% For this long, a peer that reconnects this node may just have missed its leave notice.
 -define(LEAVING, 300000).
+%% A join connects all members within this time. If this node left earlier, the remaining dials would reconnect it.
+-define(SETTLE, 1000).
 %% A node that disagrees with its removal, or that others connect again, is asked again after this time.
 -define(EVICT_AGAIN, 60000).
 
@@ -17,6 +19,7 @@
     since :: integer(),
     %% The first connection that no plan has judged.
     reconnected_at = none :: integer() | none,
+    is_staying = false :: boolean(),
     reconnects = rollcall_reconnects:new() :: rollcall_reconnects:reconnects()
 }).
 -record(leaving, {
@@ -50,7 +53,8 @@ rejoin(Leaving) ->
 -spec closed([node()], rollcall_view:world(), leaving()) -> leaving().
 closed([_ | _] = Peers, #{now := Now, connected := Connected}, #leaving{phase = #left{} = Left} = Leaving) ->
     Out = rollcall_reconnects:disconnected(Peers, Now, Left#left.reconnects),
-    Reconnects = lists:foldl(fun(Node, Next) -> rollcall_reconnects:connected(Node, Now, Next) end, Out, Connected),
+    Back = [Node || Node <- Peers, lists:member(Node, Connected)],
+    Reconnects = lists:foldl(fun(Node, Next) -> rollcall_reconnects:connected(Node, Now, Next) end, Out, Back),
     Leaving#leaving{phase = Left#left{reconnects = Reconnects}};
 closed(_, _, Leaving) ->
     Leaving.
@@ -78,23 +82,27 @@ update_departing(Node, Update, #leaving{departing = Departing} = Leaving) ->
 %% `rollcall:leave/0'.
 %%
 %% A peer that dials it may know that a source lists it again. Leaving while `global' connects it to the others can cost
-%% them their connections too. So only a plan that was requested after that dial counts.
+%% them their connections too. So only a plan that was requested ?SETTLE after that dial counts.
 %%
 %% After ?LEAVING, the peers' sources may really list this node. It then leaves only if all its own sources are
 %% complete.
 -spec again(asked | #{requested_at := integer(), is_complete := boolean()}, Now :: integer(), leaving()) ->
-    {leave | wait | stay, leaving()}.
+    {leave | stay | {wait, pos_integer() | never}, leaving()}.
+again(_, _, #leaving{phase = #left{is_staying = true}} = Leaving) ->
+    {stay, Leaving};
+again(asked, Now, Leaving) ->
+    again(#{requested_at => Now, is_complete => true}, Now, Leaving);
 again(#{requested_at := RequestedAt}, _, #leaving{phase = #left{reconnected_at = At}} = Leaving) when
-    At =/= none, RequestedAt < At
+    At =/= none, RequestedAt < At + ?SETTLE
 ->
-    {wait, Leaving};
-again(Plan, Now, #leaving{phase = #left{since = Since, reconnects = Reconnects} = Left} = Leaving) ->
-    IsSure = Plan =:= asked orelse maps:get(is_complete, Plan) orelse Now - Since < ?LEAVING,
-    Judged = Leaving#leaving{phase = Left#left{reconnected_at = none}},
-    case rollcall_reconnects:must_stay(Reconnects) of
+    {{wait, ?SETTLE}, Leaving};
+again(#{is_complete := IsComplete}, Now, #leaving{phase = #left{since = Since} = Left} = Leaving) ->
+    MustStay = rollcall_reconnects:must_stay(Left#left.reconnects),
+    Judged = Leaving#leaving{phase = Left#left{reconnected_at = none, is_staying = MustStay}},
+    case MustStay of
         true -> {stay, Judged};
-        false when IsSure -> {leave, Judged};
-        false -> {wait, Judged}
+        false when IsComplete; Now - Since < ?LEAVING -> {leave, Judged};
+        false -> {{wait, never}, Judged}
     end.
 
 %% Records the disconnects of a plan, and returns those that are due.

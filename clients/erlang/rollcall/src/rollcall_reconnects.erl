@@ -1,8 +1,8 @@
 %% @private Notices that a removal does not last, so that it is not repeated without end.
 %%
 %% Any message to a node reconnects it, so it cannot be kept out of an application that still talks to it. Once it has
-%% been reconnected within a minute, twice in a row, it stays. Only the connections that the removal closed count: any
-%% other peer may be a remote shell, or may have dialled because it had no leave notice yet.
+%% been reconnected within a minute, twice in a row, it stays. A new peer restarts the count: it has dialled because it
+%% had no leave notice, and brings the others with it.
 %%
 %% agent/state/reconnects.ts has the same rule.
 -module(rollcall_reconnects).
@@ -31,14 +31,13 @@ disconnected(Nodes, Now, #reconnects{peers = Peers} = Reconnects) ->
     Reconnects#reconnects{peers = lists:usort(Nodes ++ Peers), disconnected_at = Now, is_out = true}.
 
 -spec connected(node(), Now :: integer(), reconnects()) -> reconnects().
-connected(_, _, #reconnects{is_out = false} = Reconnects) ->
-    Reconnects;
-connected(_, Now, #reconnects{disconnected_at = At}) when Now - At > ?WINDOW ->
+connected(_, Now, #reconnects{is_out = true, disconnected_at = At}) when Now - At > ?WINDOW ->
     new();
-connected(Node, _, #reconnects{count = Count, peers = Peers} = Reconnects) ->
+connected(Node, _, #reconnects{count = Count, peers = Peers, is_out = IsOut} = Reconnects) ->
     case lists:member(Node, Peers) of
-        true -> Reconnects#reconnects{count = Count + 1, is_out = false};
-        false -> Reconnects
+        false -> Reconnects#reconnects{count = 0, is_out = false};
+        true when IsOut -> Reconnects#reconnects{count = Count + 1, is_out = false};
+        true -> Reconnects
     end.
 
 -spec must_stay(reconnects()) -> boolean().

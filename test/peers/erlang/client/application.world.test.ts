@@ -88,6 +88,19 @@ for (const otp of joinReleases) {
       })
     }
 
+    it('stays out if it sends nothing, although each new node dials it', async (t) => {
+      const lab = await openLab(t, otp, { listed: [1, 2, 3, 4, 5, 6] })
+      const [node] = await lab.cluster([1, 2, 3])
+      await node.evaluate('global:sync(), rollcall:leave()')
+      for (const host of [4, 5, 6]) {
+        const before = await lossesOf([node])
+        await lab.start(await lab.boot(host))
+        const hasLeft = async () => (await lossesOf([node])) > before && (await node.evaluate('nodes()')) === '[]'
+        await until('the node to leave again', hasLeft, { hint: node.output })
+      }
+      assert.equal(await statusOf(node, 'troubles'), '#{}')
+    })
+
     it('does not evict a draining node of 0.5.0', { skip: missingClient('0.5.0') }, async (t) => {
       const lab = await openLab(t, otp)
       const [peer, old] = [await startShop(lab, 1), await startShop(lab, 2, '0.5.0')]
