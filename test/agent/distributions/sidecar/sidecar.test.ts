@@ -70,7 +70,10 @@ async function startBeam(t: TestContext, name: string, { port, cookie = 'c' }: {
       },
     },
     erlang: {
-      nodes: (kind) => (isAtom(kind, 'hidden') ? beam.hidden : [...beam.links, ...node.nodes()]).map(atom),
+      nodes(kind) {
+        if (kind === undefined) return (beam.visible[0] ?? beam.links).map(atom)
+        return (isAtom(kind, 'hidden') ? beam.hidden : [...beam.links, ...node.nodes()]).map(atom)
+      },
       function_exported: () => atom(String(beam.hasDisconnect)),
       disconnect_node: note('disconnect'),
       whereis: () => beam.agent,
