@@ -10,11 +10,28 @@ import { atom } from '../../../beam/etf/term.ts'
 import { call } from '../../../beam/rpc.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { LeaveCause } from '../../state/inputs.ts'
-import { afterConnect, afterDisconnect, describeUndone, mustStay, NO_RECONNECTS } from '../../state/reconnects.ts'
+import {
+  afterConnect,
+  afterDisconnect,
+  describeUndone,
+  MAX_RECONNECTS,
+  mustStay,
+  NO_RECONNECTS,
+} from '../../state/reconnects.ts'
 import { namesOf } from '../erlang/peer-links.ts'
 import type { SidecarConnection } from './connection.ts'
 
 const COUNT_KEY = atom('rollcall_disconnects')
+
+async function storedCount(connection: Connection, signal?: AbortSignal): Promise<number> {
+  return Number(await call(connection, 'persistent_term', 'get', [COUNT_KEY, 0], { signal }))
+}
+
+/** Throws `eviction_undone` if a peer's own cron job lets it stay. Between two runs, no agent is there to object. */
+export async function refuseIfStaying(connection: Connection, signal: AbortSignal): Promise<void> {
+  if ((await storedCount(connection, signal)) < MAX_RECONNECTS) return
+  throw new RollcallError('eviction_undone', describeUndone(connection.peer))
+}
 
 /** Creates the disconnects of one sidecar. */
 export function createOwnDisconnects(sidecar: SidecarConnection, clock: Clock) {
@@ -48,7 +65,7 @@ export function createOwnDisconnects(sidecar: SidecarConnection, clock: Clock) {
     if (connection === restoredOn) return
     const peers = await peersOf(connection)
     if (peers.length === 0) await reset(connection)
-    const count = Number(await call(connection, 'persistent_term', 'get', [COUNT_KEY, 0]))
+    const count = await storedCount(connection)
     reconnects = { ...NO_RECONNECTS, count, peers }
     restoredOn = connection
   }

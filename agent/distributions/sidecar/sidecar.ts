@@ -23,7 +23,7 @@ import { explainStep } from '../erlang/preflight.ts'
 import { DROP_LOG, type WithDropLog } from '../erlang/drop-log.ts'
 import { createIdentity, type WireNames, wireNames } from '../erlang/identity.ts'
 import { readHiddenFlag } from '../erlang/link-types.ts'
-import { createOwnDisconnects } from './own-disconnects.ts'
+import { createOwnDisconnects, refuseIfStaying } from './own-disconnects.ts'
 import { createPairProbe } from './pair-probe.ts'
 import { requireOpenPort } from './port-probe.ts'
 import { createDialCheck } from './dial-check.ts'
@@ -138,6 +138,7 @@ export function createSidecar(
     try {
       await refuseIfStopping(connection, signal)
       await refuseIfHasAgent(connection, signal)
+      await refuseIfStaying(connection, signal)
       // Only once: a node that reconnects the peer may have newer information.
       if (await leaveGlobal(connection, { clock, signal, times: 1 })) return
       await refuseUnsafe(connection, signal)

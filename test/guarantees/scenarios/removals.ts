@@ -43,11 +43,12 @@ function delisted(name: string, start: 'boot' | 'bootPassive'): Scenario {
       await expect.rounds(2)
       await cluster.delist(4)
       await expect.removed(4)
-      await expect.rounds()
-      await expect.rounds()
+      for (let times = 0; times < 3; times++) await expect.rounds(2)
       await expect.mesh(talks ? [1, 2, 3, 4] : [1, 2, 3])
-      // Each of the three peers decides on an eviction in its own time, and redials the node until then.
-      const removers = cluster.isPassive(4) && !isCentral ? 3 : 1
+      // Unless an agent runs beside the node, each peer evicts it in its own time, and redials it until then.
+      const isUnattended = cluster.isPassive(4) || cluster.deployment.runJobs !== undefined
+      const removers =
+        isUnattended && !isCentral ? cluster.nodes().filter((host) => !cluster.isPassive(host)).length : 1
       await expect.nodedowns(4, { atMost: talks ? removers + 1 : removers })
       await expect.noHarm([1, 2, 3])
       await expect.recovery(() => cluster.list(4))

@@ -114,7 +114,11 @@ for (const otp of releases) {
       async function runJob(step: (agent) => Promise<void>): Promise<void> {
         await b.evaluate(`net_kernel:connect_node('${a.node}'), global:sync()`)
         const agent = await sidecar(t, a)
-        await step(agent).finally(() => agent.close())
+        try {
+          await step(agent)
+        } finally {
+          await agent.close()
+        }
       }
       async function leave(agent): Promise<void> {
         await agent[LEAVE]([b.node], 'removal')
@@ -123,6 +127,10 @@ for (const otp of releases) {
       await runJob(leave)
       await runJob(leave)
       await assert.rejects(runJob(leave), { code: 'eviction_undone' })
+      await until('the end of the job', async () => (await a.evaluate('whereis(rollcall_agent)')) === 'undefined')
+      const ofPeer = await sidecar(t, b)
+      await assert.rejects(ofPeer.disconnect(a.node, { reason: 'absent', signal }), { code: 'eviction_undone' })
+      await ofPeer.close()
       await linked(b, 1)
       await runJob((agent) => agent.stay())
       await runJob(leave)
