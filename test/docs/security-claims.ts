@@ -68,7 +68,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   'Health report': [
     {
-      text: '10 missing peers',
+      text: '10 missing peers, and as many silent ones',
       name: 'MAX_MISSING',
       file: 'core/health/report.ts',
       test: 'test/core/health/health.test.ts',

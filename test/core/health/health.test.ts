@@ -289,6 +289,8 @@ describe('a report', () => {
   it('is truncated if it is too long', () => {
     const missing = nodesOf(500).map((node) => ({ node, code: `\u001B${'x'.repeat(999)}` }))
     const report = parseReport({ version: 'é'.repeat(999), connected: 0, expected: 500, missing, more: 1 })
+    const silent = missing.map(({ node }) => node)
+    assert.deepEqual(parseReport({ version: '1', connected: 0, silent })?.silent, silent.slice(0, 10))
     assert.deepEqual(Object.keys(report).sort(), ['connected', 'expected', 'missing', 'version'])
     assert.deepEqual([report.version, report.missing.length], ['?'.repeat(64), 10])
     assert.equal(report.missing[0].code, `?${'x'.repeat(63)}`)

@@ -7,7 +7,14 @@ import { joinReleases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { type Lab, labSuite, logOf, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
-import { type ClientVersion, loadChanged, lossesOf, missingClient, sharedModule } from './erlang-client.ts'
+import {
+  type ClientVersion,
+  loadChanged,
+  lossesOf,
+  missingClient,
+  sharedClient,
+  sharedModule,
+} from './erlang-client.ts'
 
 const SHORT_DRAIN = { web: { interval: '1s', policy: { drain: '2s' } } }
 
@@ -79,6 +86,8 @@ for (const otp of joinReleases) {
       it(`keeps its peers while it drains, also a later one of ${client}`, { skip }, async (t) => {
         const lab = await openLab(t, otp, SHORT_DRAIN)
         const [peer, node] = [await startShop(lab, 1), await startShop(lab, 2)]
+        // The registry could forget the draining node while the compiler runs.
+        await sharedClient(otp, client)
         await drain(node)
         const later = await startShop(lab, 3, client)
         await untilPrints(later, 'it has its own client')
