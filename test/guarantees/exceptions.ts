@@ -59,6 +59,14 @@ export const EXCEPTIONS: readonly Exception[] = [
     checks: [],
   },
   {
+    guarantee: 'True reports',
+    setups: ['sidecars', 'cron per node'],
+    reason:
+      'An application that keeps sending would undo `rollcall leave`, so with a registry the command runs after the node has stopped. It then warns that the node is not running',
+    checks: ['quietSince'],
+    scenarios: ['rolling deploy, with a registry, talking', 'scale to one and back, with a registry, talking'],
+  },
+  {
     guarantee: 'Readiness causes no outage',
     setups: ['function'],
     reason:

@@ -151,9 +151,10 @@ export async function deployCluster(setup: Setup, programs: Programs, options: C
     async stop(host: number): Promise<void> {
       const endFault = beginFault([host])
       const peer = node(host)
-      // As the manual says, such an application would undo `rollcall leave`.
       if (!options.talks) await deployment.beforeStop?.(host)
       await peer.stop()
+      // Such an application would undo an earlier `rollcall leave`. It still has to be deregistered.
+      if (options.talks && options.registry) await deployment.beforeStop?.(host)
       await site.end([host], 'SIGTERM')
       await powerOff(host)
       endFault()

@@ -39,6 +39,8 @@ function delisted(name: string, start: 'boot' | 'bootPassive'): Scenario {
     async run(cluster, expect, { isCentral }) {
       const { talks } = cluster.options
       await cluster.list(4)
+      // A node is removed only if a plan has seen it listed, and the function may have cached the list.
+      if (cluster.deployment.platform?.onDemandInstances) await expect.rounds(2)
       await expect.recovery(() => cluster[start](4))
       await expect.rounds(2)
       await cluster.delist(4)
