@@ -4,10 +4,12 @@ import { isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { type State } from '../../core/plan/state.ts'
 import { parseStateWith, stateSchema } from '../../core/plan/state-schema.ts'
 import { isHttpcClient } from '../http/httpc-client.ts'
-import { type BodyShortcuts, MAX_BODY_BYTES, readJsonBody } from '../http/json-body.ts'
+import { MAX_BODY_BYTES, readJsonBody } from '../http/json-body.ts'
 import { problem } from '../http/problem.ts'
+import { preferredReturn, type RequestContext } from './context.ts'
+import { wantsText } from './middleware.ts'
 
-/** The validated body of a plan request. */
+/** A validated plan request. */
 export interface PlanRequest {
   readonly self: NodeName
   readonly connected: readonly NodeName[]
@@ -17,6 +19,9 @@ export interface PlanRequest {
   readonly state: State | undefined
   /** The node's report, not yet validated. */
   readonly report: unknown
+  /** An agent makes its own plans, and sends this request only for its report. */
+  readonly isReportOnly: boolean
+  readonly isText: boolean
 }
 
 // Five times the default `maxMembers`, because the list also has the connections of other topologies.
@@ -48,11 +53,9 @@ const BODY = {
 }
 
 /** Reads the body and checks it. Throws `body_too_large`, `bad_body`, `bad_state` or `too_many_requests`. A large body waits in the fair queue. */
-export async function readPlanRequest(
-  request: Request,
-  waitInQueue?: () => Promise<void>,
-  shortcuts?: BodyShortcuts,
-): Promise<PlanRequest> {
+export async function readPlanRequest(c: RequestContext, waitInQueue: () => Promise<void>): Promise<PlanRequest> {
+  const request = c.req.raw
+  const shortcuts = c.env?.shortcuts
   // These clients send gzip as JSON, which a Lambda function URL garbles each time. After `bad_state` they drop their
   // state, so the next body may be too small to compress. A plan without a state disconnects no node.
   const corruptGzipCode = isHttpcClient(request) ? 'bad_state' : 'bad_body'
@@ -68,5 +71,14 @@ export async function readPlanRequest(
   if (known === undefined && state !== undefined && state !== null) {
     throw problem('bad_state', 'The state is not from an earlier plan. Send the next request without it.')
   }
-  return { self, connected: connected.filter(isNodeName), ended, farewells, state: known, report }
+  return {
+    self,
+    connected: connected.filter(isNodeName),
+    ended,
+    farewells,
+    state: known,
+    report,
+    isReportOnly: preferredReturn(c) === 'minimal',
+    isText: wantsText(c),
+  }
 }

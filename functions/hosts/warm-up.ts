@@ -5,6 +5,7 @@
 // While a module loads, workerd forbids I/O, streams, timers and random values. That rules out a real plan request.
 import { decode, encode, RECURSION_AVAILABLE } from 'dns-packet'
 import { defaultPolicy as policy } from '../../core/model/policy.ts'
+import { nextRequest } from '../../core/plan/next-request.ts'
 import { planWithPeers } from '../../core/plan/plan.ts'
 import { stateSchema } from '../../core/plan/state-schema.ts'
 import { membersOf, readResponse } from '../../core/sources/dns.ts'
@@ -39,10 +40,7 @@ export function warmUp(options: EdgeOptions): void {
   const observation = { source: 'dns', at: 0, ...outcome }
   const web = { intervalMs: 1, policy, sources: ['dns'], observations: [observation] }
   const { plan, peers, outlook } = planWithPeers(undefined, { self, now: 0, links: [], topologies: { web } })
-  planText(
-    plan,
-    { peers: peers(), policy, outlook: outlook(), delisted: [], dropped: [], revision: '' },
-    { now: 0, intervalMs: 1 },
-  )
+  const next = nextRequest(plan, outlook(), { topology: web, askedAt: 0 })
+  planText(plan, { ...web, peers: peers(), outlook: outlook(), next, delisted: [], dropped: [], revision: '' })
   stateSchema.safeParse(plan.state)
 }

@@ -1,0 +1,109 @@
+// Runs the core's plan for one node, on the cached responses of the sources.
+import { hostOutside } from '../../core/model/allowlist.ts'
+import { type Member, memberNamed } from '../../core/model/member.ts'
+import { isErlangName, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
+import { droppedNodes } from '../../core/plan/dropped.ts'
+import { nextRequest, type PlanHost } from '../../core/plan/next-request.ts'
+import { planWithPeers } from '../../core/plan/plan.ts'
+import type { Plan, PlanTopology } from '../../core/plan/types.ts'
+import type { CachedSource } from '../cache/cached-source.ts'
+import { planRevisionOf } from '../cache/plan-revision.ts'
+import { NO_RESPONSE_YET, type TopologyCache } from '../cache/topology-cache.ts'
+import type { PlanFallback } from '../http/plain-text.ts'
+import type { Refresh } from './plan-refresh.ts'
+import type { PlanRequest } from './plan-request.ts'
+import type { RegistryApp } from './registry-app.ts'
+
+/** The parts of the app that a plan uses. */
+export interface NodePlanParts extends Pick<PlanHost, 'isPolled' | 'freezes'> {
+  readonly now: () => number
+  readonly registration: RegistryApp
+  /** Adds a member's times. */
+  readonly dated: (member: Member, cache: TopologyCache) => Member
+}
+
+/** A plan, and what only its text has besides. */
+export interface NodePlan {
+  readonly plan: Plan
+  readonly fallback: () => PlanFallback
+}
+
+/** Makes the plan for a request. */
+export function planFor(request: PlanRequest, cache: TopologyCache, refresh: Refresh, parts: NodePlanParts): NodePlan {
+  const { self, connected, ended, farewells, state } = request
+  const { now, registration, isPolled = false, freezes = false } = parts
+  const listed = memberNamed(cache.snapshot()?.members ?? [], self)
+  const outside = hostOutside(listed ?? { node: self }, cache.config.hosts)
+  const topology = topologyFor(request, cache, outside !== undefined)
+  const topologies = { [cache.topology]: topology }
+  const made = planWithPeers(state, { self, now: now(), links: connected, outcomes: ended, farewells, topologies })
+  const { plan } = made
+  reportUnknownSources(plan, cache, refresh.unread)
+
+  function fallback(): PlanFallback {
+    const peers = oldestFirst(made.peers(), cache, parts)
+    const outlook = made.outlook()
+    const hasRegistry = registration.leasesOf(cache) !== undefined
+    return {
+      peers,
+      policy: topology.policy,
+      intervalMs: topology.intervalMs,
+      // An unlisted node with peers may be one that only dials out.
+      outside: listed !== undefined || peers.length === 0 ? outside : undefined,
+      outlook,
+      next: nextRequest(plan, outlook, { topology, isPolled, freezes, hasRegistry, askedAt: refresh.askedAt }),
+      delisted: delistedOf([self, ...peers], cache),
+      dropped: droppedOf(peers, plan, connected),
+      revision: planRevisionOf(cache),
+    }
+  }
+
+  return { plan, fallback }
+}
+
+function topologyFor({ self, isText }: PlanRequest, cache: TopologyCache, isOutside: boolean): PlanTopology {
+  const { config, sources } = cache
+  // Scripts and the Erlang client read the text, and older copies of the cron script put its names into Elixir code.
+  const textNames = isErlangName(self) ? 'erlang' : 'shell-safe'
+  return {
+    ...config,
+    // No node dials one outside `hosts`, so it must not take itself for the first. Every client obeys `minPeers`.
+    policy: isOutside ? { ...config.policy, minPeers: config.policy.minPeers || 1 } : config.policy,
+    names: isText ? textNames : undefined,
+    sources: sources.map(({ id }) => id),
+    observations: cache.observations(),
+  }
+}
+
+/** The oldest member is the most likely to be in the cluster, and nodes that start together all join that one. */
+function oldestFirst(nodes: readonly NodeName[], cache: TopologyCache, { dated }: NodePlanParts): NodeName[] {
+  return nodes
+    .map((node) => dated({ node, status: 'up' }, cache))
+    .sort((a, b) => (a.since ?? 0) - (b.since ?? 0))
+    .map(({ node }) => node)
+}
+
+function delistedOf(nodes: readonly NodeName[], cache: TopologyCache): NodeName[] {
+  if (cache.sources.some((source) => source.last()?.outcome !== 'complete')) return []
+  const members = cache.snapshot()?.members ?? []
+  return nodes.filter((node) => isShellSafe(node) && memberNamed(members, node) === undefined)
+}
+
+function droppedOf(peers: readonly NodeName[], { state }: Plan, connected: readonly NodeName[]): NodeName[] {
+  const side = new Set([state.self, ...connected])
+  return Object.values(state.topologies).flatMap((topology) => {
+    const dropped = droppedNodes(topology, side)
+    return peers.filter((node) => dropped.has(node) && isShellSafe(node))
+  })
+}
+
+/** Reports the sources that this instance has yet to hear from as failed, whatever the caller's state remembers. */
+function reportUnknownSources({ topologies }: Plan, { topology, sources }: TopologyCache, unread?: CachedSource): void {
+  for (const source of sources) {
+    const report = topologies[topology]?.sources[source.id]
+    const isKnown = source.last() !== undefined && source !== unread
+    if (report === undefined || report.error !== undefined || isKnown) continue
+    report.outcome = 'failed'
+    report.error = NO_RESPONSE_YET
+  }
+}
