@@ -21,11 +21,11 @@ a_function_that_returns_is_called_in_time_test() ->
     ].
 
 a_failed_renewal_is_repeated_in_time_test() ->
-    Delay = fun(Remaining) -> rollcall_schedule:renewal_retry_delay(retry_delay(false), 0, {?TTL, Remaining}) end,
+    Delay = fun(Remaining) -> rollcall_requests:renewal_retry_delay(retry_delay(false), 0, {?TTL, Remaining}) end,
     [assert_in_time([rollcall_schedule:response_timeout(), Delay(Remaining)]) || Remaining <- [?TTL, 1, 0]].
 
 a_renewal_tells_of_a_change_in_time_test() ->
-    Delay = fun(CacheAge) -> longest(fun() -> rollcall_schedule:renewal_delay(?TTL, CacheAge) end) end,
+    Delay = fun(CacheAge) -> longest(fun() -> rollcall_requests:renewal_delay(?TTL, CacheAge) end) end,
     [assert_in_time([CacheAge, Delay(CacheAge)]) || CacheAge <- lists:seq(99, ?INTERVAL, 100)].
 
 a_peer_that_returns_is_redialled_in_time_test() ->
@@ -42,8 +42,7 @@ the_join_check_of_a_silent_node_expires_in_time_test() ->
 
 a_change_in_a_busy_cluster_is_planned_in_time_test() ->
     assert_in_time([?INTERVAL, plan_pause()]),
-    assert_in_time([?INTERVAL, rollcall_schedule:batch_delay()]),
-    assert_in_time([?INTERVAL, longest(fun rollcall_schedule:settle_delay/0)]),
+    [assert_in_time([?INTERVAL, change_delay(connected, IsFormed)]) || IsFormed <- [true, false]],
     Planned = rollcall_schedule:planned(0, rollcall_schedule:new(0)),
     ?assertNot(rollcall_schedule:has_just_planned(?LIMIT - ?INTERVAL, Planned)).
 
@@ -58,7 +57,11 @@ assert_in_time(Waits) ->
     ?assertMatch({Sum, _} when Sum =< ?LIMIT, {lists:sum(Waits), Waits}).
 
 retry_delay(IsStarting) ->
-    longest(fun() -> rollcall_schedule:retry_delay(IsStarting) end).
+    longest(fun() -> rollcall_requests:retry_delay(IsStarting) end).
+
+change_delay(Change, IsFormed) ->
+    Situation = #{mode => long_polls, is_formed => IsFormed},
+    longest(fun() -> element(2, rollcall_requests:after_change(Change, Situation)) end).
 
 redial_delay(Max) ->
     Schedule = rollcall_schedule:limit_redials(Max, rollcall_schedule:new(0)),

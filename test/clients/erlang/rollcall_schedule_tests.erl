@@ -30,27 +30,10 @@ restarts_back_off_until_the_process_has_run_for_a_while_test() ->
     ?assertEqual([10, 20, 3000], [rollcall_schedule:restart_delay(Previous, 5) || Previous <- [0, 10, 3000]]),
     ?assertEqual(10, rollcall_schedule:restart_delay(3000, 10000)).
 
-retry_after_delays_a_renewal_as_in_the_agent_test_() ->
-    {ok, Table} = file:read_file("retry-after.txt"),
-    {match, Rows} = re:run(Table, "^(\\d+) +(\\S+) +(\\d+) +(\\d+)", [global, multiline, {capture, all_but_first, list}]),
-    [
-        ?_assertEqual(Honoured, rollcall_schedule:renewal_retry_delay(0, RetryAfter, {Ttl, Remaining}))
-     || [Ttl, Remaining, RetryAfter, Honoured] <- [lists:map(fun list_to_integer/1, Row) || Row <- Rows]
-    ].
-
-a_change_that_the_cache_has_missed_is_noticed_within_14_s_test() ->
-    ?assertEqual(9001, rollcall_schedule:renewal_delay(30000, 4999)),
-    [?assert(rollcall_schedule:renewal_delay(30000, Age) > 10000) || Age <- [0, 60000]],
-    ?assert(rollcall_schedule:renewal_delay(300000, 0) > 100000).
-
 a_lease_may_have_a_revision_and_must_be_whole_test() ->
     ?assertEqual({ok, 5, none}, rollcall_text:lease(<<"ttl 5\n">>)),
     ?assertEqual({ok, 5, <<"a">>}, rollcall_text:lease(<<"ttl 5\nlater\nrevision a\n">>)),
     [?assertEqual(error, rollcall_text:lease(Text)) || Text <- [<<"ttl 5">>, <<"ttl 5\nrevision a">>, <<"ttl 0\n">>]].
-
-a_short_lease_is_retried_before_it_expires_test() ->
-    Delays = [rollcall_schedule:renewal_retry_delay(5000, 0, {6000, Remaining}) || Remaining <- [4000, 1500, 0]],
-    ?assertEqual([1000, 1000, 5000], Delays).
 
 a_plan_cannot_set_a_delay_that_no_timer_takes_test() ->
     Text = <<"recheck 999999999999999999999999\nstate {}\n">>,

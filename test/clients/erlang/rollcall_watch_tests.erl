@@ -1,8 +1,8 @@
 -module(rollcall_watch_tests).
 -include_lib("eunit/include/eunit.hrl").
--import(rollcall_watch, [request/2, done/3, mode/1, renewed/2, planned/3, next_plan/3]).
+-import(rollcall_watch, [request/2, done/3, mode/1, renewed/2, planned/3]).
 
--define(PLAN, #{revision => <<"a">>, rest => 1800000, recheck => 7000}).
+-define(PLAN, #{revision => <<"a">>}).
 -define(HEADERS, [{"rollcall-revision", "1"}]).
 
 only_a_revision_that_no_plan_has_seen_is_a_change_test() ->
@@ -45,13 +45,8 @@ a_plan_from_an_instance_that_lags_is_repeated_once_test() ->
     ?assertMatch({unchanged, _}, renewed(<<"a">>, with_lease())),
     {changed, Heard} = renewed(<<"b">>, with_lease()),
     Plan = fun(Watch) -> planned(?PLAN, ?HEADERS, rollcall_watch:plan_requested(Watch)) end,
-    ?assertEqual({recheck, 5000}, next_plan(?PLAN, false, Plan(Heard))),
-    ?assertEqual({rest, 1800000}, next_plan(?PLAN, false, Plan(Plan(Heard)))).
-
-a_node_without_renewals_rests_for_a_minute_and_without_long_polls_only_in_a_lasting_fault_test() ->
-    ?assertEqual({rest, 60000}, next_plan(?PLAN, false, at("1"))),
-    ?assertEqual({recheck, 7000}, next_plan(?PLAN, false, rollcall_watch:new())),
-    ?assertEqual({rest, 60000}, next_plan(?PLAN, true, rollcall_watch:new())).
+    ?assert(rollcall_watch:is_behind(Plan(Heard))),
+    ?assertNot(rollcall_watch:is_behind(Plan(Plan(Heard)))).
 
 with_lease() ->
     {unchanged, Watch} = renewed(pending, rollcall_watch:new()),

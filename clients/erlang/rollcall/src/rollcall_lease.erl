@@ -104,7 +104,7 @@ renew(#state{config = #{http := Http, register := Options}, lease = Before} = St
     {Delay, Lease} =
         case read(rollcall_http:call(Http, Call)) of
             {ok, Ttl, Revision, Age, Duplicate} ->
-                RenewAt = SentAt + rollcall_schedule:renewal_delay(Ttl, Age),
+                RenewAt = SentAt + rollcall_requests:renewal_delay(Ttl, Age),
                 Renewed = with_revision(Revision, Before#lease{duplicate = dated(Duplicate, SentAt)}),
                 {max(0, RenewAt - now_ms()), Renewed#lease{result = ok, grant = {Ttl, SentAt + Ttl}}};
             %% Someone has deregistered this id. If a new one is refused too, the usual delay applies.
@@ -141,9 +141,9 @@ read(Error) ->
 retry_delay(Http, none) ->
     retry_delay(Http, {0, now_ms()});
 retry_delay(Http, {Ttl, ExpiresAt}) ->
-    Delay = rollcall_schedule:retry_delay(rollcall_root:is_starting()),
+    Delay = rollcall_requests:retry_delay(rollcall_root:is_starting()),
     RetryAfter = rollcall_schedule:jitter(rollcall_http:retry_after(Http, register)),
-    rollcall_schedule:renewal_retry_delay(Delay, RetryAfter, {Ttl, ExpiresAt - now_ms()}).
+    rollcall_requests:renewal_retry_delay(Delay, RetryAfter, {Ttl, ExpiresAt - now_ms()}).
 
 %% Each start of a node needs an id of its own.
 new_id() ->

@@ -1,26 +1,17 @@
 %% @private When the client does what: one deadline for each task, and the backoffs that set them.
 %%
 %% It reads no clock and starts no timer. Times are monotonic, and all values are in ms. A wait that can delay a
-%% recovery belongs here, where rollcall_recovery_tests holds it to the 15 s of that guarantee.
+%% recovery belongs here or in rollcall_requests, where rollcall_recovery_tests holds it to the 15 s of that guarantee.
 -module(rollcall_schedule).
 
 -export([new/1, at/3, next/1, take_due/2]).
 -export([planned/2, planned_at/1, has_just_planned/2, changed/2, begin_redials/2, redialled/2, limit_redials/2]).
--export([batch_delay/0, settle_delay/0, retry_delay/1, renewal_delay/2, renewal_retry_delay/3]).
 -export([response_timeout/0, hold_delay/0, refusal_delay/0, announcement_ttl/0]).
 -export([restart_check_delay/0, restart_delay/2, jitter/1]).
 -export_type([schedule/0, task/0]).
 
-%% The delay after a failed call, and the maximum pause between consecutive plans.
--define(RETRY, 5000).
-%% The delay after a failed call while the application waits for the join.
--define(START_RETRY, 1000).
-%% The delay of a plan that is not urgent, so that one plan covers several changes.
--define(BATCH, 200).
-%% The delay of a member's plan after a node has connected, by which that node has synced `global'.
--define(SETTLE, 1000).
-%% Renewals tell of a change within this time, which leaves a second of the 15 s for a recovery.
--define(NOTICE, 14000).
+%% The maximum pause between consecutive plans.
+-define(MAX_PAUSE, 5000).
 %% The first pause between consecutive plans.
 -define(PAUSE, 10).
 %% The pause between plans while the node is joining.
@@ -54,7 +45,7 @@
 
 -spec new(Now :: integer()) -> schedule().
 new(Now) ->
-    #schedule{planned_at = Now - ?RETRY}.
+    #schedule{planned_at = Now - ?MAX_PAUSE}.
 
 %% Schedules a task, unless it is already due earlier.
 -spec at(task(), integer(), schedule()) -> schedule().
@@ -93,7 +84,7 @@ changed(Now, #schedule{planned_at = PlannedAt, pause = Pause, deadlines = Deadli
     case PlannedAt + Pause of
         Due when Due =< Now -> at(plan, Now, Schedule#schedule{pause = ?PAUSE});
         Due when map_get(plan, Deadlines) =< Due -> Schedule;
-        Due -> at(plan, Due, Schedule#schedule{pause = min(2 * Pause, ?RETRY)})
+        Due -> at(plan, Due, Schedule#schedule{pause = min(2 * Pause, ?MAX_PAUSE)})
     end.
 
 %% Schedules the first redial, unless the redials have begun.
@@ -114,14 +105,6 @@ redial_in(Wanted, Now, #schedule{max_redial_delay = Max} = Schedule) ->
     Delay = min(Wanted, Max),
     at(redial, Now + jitter(Delay), Schedule#schedule{redial_delay = Delay}).
 
--spec batch_delay() -> pos_integer().
-batch_delay() ->
-    ?BATCH.
-
--spec settle_delay() -> pos_integer().
-settle_delay() ->
-    jitter(?SETTLE).
-
 -spec response_timeout() -> pos_integer().
 response_timeout() ->
     ?RESPONSE.
@@ -137,28 +120,6 @@ refusal_delay() ->
 -spec announcement_ttl() -> pos_integer().
 announcement_ttl() ->
     ?EXPIRY.
-
-%% The time between two renewals. `Age' is that of the function's cache, which has missed any change since. If it is
-%% nearly the default polling interval, the renewal comes up to a tenth earlier.
--spec renewal_delay(Ttl :: pos_integer(), Age :: non_neg_integer()) -> pos_integer().
-renewal_delay(Ttl, Age) when ?NOTICE - Age > Ttl * 3 div 10 -> min(jitter(Ttl div 3), ?NOTICE - Age);
-renewal_delay(Ttl, _) -> jitter(Ttl div 3).
-
-%% The delay after a failed call.
--spec retry_delay(IsStarting :: boolean()) -> pos_integer().
-retry_delay(true) -> jitter(?START_RETRY);
-retry_delay(false) -> jitter(?RETRY).
-
-%% The delay after a failed renewal. As in the agent, Retry-After is cut short while that can still save the lease:
-%% without one, a healthy node is removed. The usual `Delay' is too long for a short lease.
--spec renewal_retry_delay(non_neg_integer(), non_neg_integer(), {Ttl :: integer(), Remaining :: integer()}) ->
-    non_neg_integer().
-renewal_retry_delay(Delay, RetryAfter, {Ttl, Remaining}) when Remaining > Ttl div 3 ->
-    max(min(Delay, Ttl div 6), min(RetryAfter, Ttl div 3));
-renewal_retry_delay(Delay, RetryAfter, {Ttl, Remaining}) when Remaining > 0 ->
-    max(min(Delay, Ttl div 6), RetryAfter);
-renewal_retry_delay(Delay, RetryAfter, _) ->
-    max(Delay, RetryAfter).
 
 %% The pause between the checks whether a member that has left has restarted. It too should have its peers at the start.
 -spec restart_check_delay() -> pos_integer().

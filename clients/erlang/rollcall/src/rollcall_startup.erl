@@ -94,7 +94,7 @@ planned(_, Now, View, Startup) ->
 
 -spec plan_failed(outage | error, Now :: integer(), rollcall_view:view(), startup()) -> {delay(), startup()}.
 plan_failed(Kind, Now, View, Startup) ->
-    {rollcall_schedule:retry_delay(rollcall_root:is_starting()), plan_done(Kind, Now, View, Startup)}.
+    {rollcall_requests:retry_delay(rollcall_root:is_starting()), plan_done(Kind, Now, View, Startup)}.
 
 plan_done(Outcome, Now, View, #startup{phase = Phase, registration = Registration} = Startup) ->
     IsComplete = Outcome =:= ok andalso Registration =:= before_plan,
@@ -119,12 +119,8 @@ registered(Now, View, Before) ->
 registration_failed(Kind, Now, Startup) ->
     record(register, Kind, Now, Startup).
 
-%% The last plan may not list this node yet. Only a node that has nobody to dial is waiting for the next one.
 replan_delay(View) ->
-    case rollcall_view:listed(View) of
-        [] -> 0;
-        _ -> rollcall_schedule:batch_delay()
-    end.
+    rollcall_requests:after_registration(rollcall_view:listed(View)).
 
 record(Call, Outcome, Now, #startup{readiness = Readiness} = Startup) ->
     Startup#startup{readiness = rollcall_readiness:record(Call, Outcome, Now, Readiness)}.

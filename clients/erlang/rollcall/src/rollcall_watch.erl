@@ -1,4 +1,4 @@
-%% @private Decides how the client learns of a change at the function, and so how long it can go without a plan.
+%% @private Decides how the client learns of a change at the function.
 %%
 %% It uses the first of these modes that works:
 %%
@@ -8,14 +8,9 @@
 %% - `plans': only the next plan shows a change.
 -module(rollcall_watch).
 
--export([new/0, mode/1, renewed/2, plan_requested/1, planned/3, plan_failed/1, next_plan/3]).
+-export([new/0, mode/1, renewed/2, plan_requested/1, planned/3, plan_failed/1, is_behind/1]).
 -export([revision/1, request/2, done/3]).
 -export_type([watch/0, renewal/0]).
-
-%% Only plans bring a new policy to a node whose renewals do not, and carry the report of one that has no lease.
--define(MAX_REST, 60000).
-%% The default polling interval, for which one instance of the function can lag behind another.
--define(LAG, 5000).
 
 %% The revision in the last renewal. With `pending' the first one is still to come, and with `none' there will be none.
 -type renewal() :: binary() | pending | none.
@@ -81,21 +76,9 @@ planned(Plan, Headers, #watch{change = Change, renewal = Renewal} = Watch) ->
 plan_failed(Watch) ->
     Watch#watch{failures = 0, long_polls = offered}.
 
-%% When the plan after this one is due. With `rest', the client repeats the failed dials by itself until then.
-%%
-%% A node that learns of changes only from plans rests beside a lasting fault. In a deploy it must see the old nodes
-%% delisted, or it would warn of them.
--spec next_plan(Plan :: map(), HasLastingFault :: boolean(), watch()) -> {rest | recheck, Delay :: pos_integer()}.
-next_plan(#{recheck := Recheck}, _, #watch{is_behind = true}) ->
-    {recheck, min(Recheck, ?LAG)};
-next_plan(#{rest := Rest, recheck := Recheck}, HasLastingFault, Watch) ->
-    case mode(Watch) of
-        renewals -> {rest, Rest};
-        plans when not HasLastingFault -> {recheck, Recheck};
-        _ -> {rest, min(Rest, ?MAX_REST)}
-    end;
-next_plan(#{recheck := Recheck}, _, _) ->
-    {recheck, Recheck}.
+-spec is_behind(watch()) -> boolean().
+is_behind(#watch{is_behind = IsBehind}) ->
+    IsBehind.
 
 %% Long polls
 

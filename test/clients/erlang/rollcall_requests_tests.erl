@@ -1,0 +1,61 @@
+-module(rollcall_requests_tests).
+-include_lib("eunit/include/eunit.hrl").
+
+%% Each example says how its node differs from this one.
+-define(MEMBER, #{mode => renewals, is_formed => true, is_behind => false, turn => 50, has_lasting_fault => false}).
+
+a_change_causes_a_plan_test_() ->
+    examples(fun rollcall_requests:after_change/2, [
+        {connected, #{}, {recheck, 1000, 1101}},
+        {connected, #{is_formed => false}, {plan, 200}},
+        {disconnected, #{}, soon},
+        {restarted, #{}, soon},
+        {renewal, #{}, soon},
+        {long_poll, #{mode => long_polls}, {members_changed, 50}}
+    ]).
+
+a_plan_says_when_the_next_is_due_test_() ->
+    Steady = #{rest => 1800000, recheck => 7000},
+    examples(fun rollcall_requests:after_plan/2, [
+        {Steady, #{}, {rest, 1800000, 1980001}},
+        {Steady, #{is_behind => true}, {recheck, 5000, 5501}},
+        {Steady, #{mode => long_polls}, {rest, 60000, 66001}},
+        {Steady, #{mode => plans}, {recheck, 7000, 7701}},
+        {Steady, #{mode => plans, has_lasting_fault => true}, {rest, 60000, 66001}},
+        {#{recheck => 5000}, #{}, {recheck, 5000, 5501}}
+    ]).
+
+retry_after_delays_a_renewal_as_in_the_agent_test_() ->
+    {ok, Table} = file:read_file("retry-after.txt"),
+    {match, Rows} = re:run(Table, "^(\\d+) +(\\S+) +(\\d+) +(\\d+)", [global, multiline, {capture, all_but_first, list}]),
+    [
+        ?_assertEqual(Honoured, rollcall_requests:renewal_retry_delay(0, RetryAfter, {Ttl, Remaining}))
+     || [Ttl, Remaining, RetryAfter, Honoured] <- [lists:map(fun list_to_integer/1, Row) || Row <- Rows]
+    ].
+
+a_change_that_the_cache_has_missed_is_noticed_within_14_s_test() ->
+    ?assertEqual(9001, rollcall_requests:renewal_delay(30000, 4999)),
+    [?assert(rollcall_requests:renewal_delay(30000, Age) > 10000) || Age <- [0, 60000]],
+    ?assert(rollcall_requests:renewal_delay(300000, 0) > 100000).
+
+a_short_lease_is_retried_before_it_expires_test() ->
+    Delays = [rollcall_requests:renewal_retry_delay(5000, 0, {6000, Remaining}) || Remaining <- [4000, 1500, 0]],
+    ?assertEqual([1000, 1000, 5000], Delays).
+
+examples(Decide, Rows) ->
+    [
+        {
+            lists:flatten(io_lib:format("~0p", [Row])),
+            ?_test(assert_all(Expected, [Decide(Given, maps:merge(?MEMBER, Own)) || _ <- lists:seq(1, 200)]))
+        }
+     || {Given, Own, Expected} = Row <- Rows
+    ].
+
+%% A random delay must stay in its range, and use more than half of it.
+assert_all({Kind, Min, Max}, Results) ->
+    {Kinds, Delays} = lists:unzip(Results),
+    ?assertEqual([Kind], lists:usort(Kinds)),
+    Range = {lists:min(Delays), lists:max(Delays)},
+    ?assertMatch({Low, High} when Low >= Min andalso High =< Max andalso High - Low > (Max - Min) / 2, Range);
+assert_all(Expected, Results) ->
+    ?assertEqual([Expected], lists:usort(Results)).
