@@ -33,10 +33,14 @@ retry_after_delays_a_renewal_as_in_the_agent_test_() ->
      || [Ttl, Remaining, RetryAfter, Honoured] <- [lists:map(fun list_to_integer/1, Row) || Row <- Rows]
     ].
 
-a_change_that_the_cache_has_missed_is_noticed_within_14_s_test() ->
-    ?assertEqual(9001, rollcall_requests:renewal_delay(30000, 4999)),
-    [?assert(rollcall_requests:renewal_delay(30000, Age) > 10000) || Age <- [0, 60000]],
-    ?assert(rollcall_requests:renewal_delay(300000, 0) > 100000).
+an_old_cache_brings_a_renewal_forward_by_a_random_time_test_() ->
+    examples(fun({Ttl, Age}, _) -> {renew, rollcall_requests:renewal_delay(Ttl, Age)} end, [
+        {{30000, 0}, #{}, {renew, 10000, 11001}},
+        {{30000, 3500}, #{}, {renew, 7800, 10500}},
+        {{30000, 4999}, #{}, {renew, 7800, 9000}},
+        {{30000, 60000}, #{}, {renew, 10000, 11001}},
+        {{300000, 0}, #{}, {renew, 100000, 110001}}
+    ]).
 
 a_short_lease_is_retried_before_it_expires_test() ->
     Delays = [rollcall_requests:renewal_retry_delay(5000, 0, {6000, Remaining}) || Remaining <- [4000, 1500, 0]],

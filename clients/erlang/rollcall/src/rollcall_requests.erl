@@ -74,10 +74,18 @@ after_registration(_) -> ?BATCH.
 %% Renewals and retries
 
 %% The time between two renewals. `Age' is that of the function's cache, which has missed any change since. If it is
-%% nearly the default polling interval, the renewal comes up to a tenth earlier.
+%% nearly the default polling interval, the renewal comes earlier.
+%%
+%% All nodes that saw this cache have the same deadline, and would gather just before it, so they step well back. The
+%% function would skip the write of a renewal that comes within a quarter of the TTL.
 -spec renewal_delay(Ttl :: pos_integer(), Age :: non_neg_integer()) -> pos_integer().
-renewal_delay(Ttl, Age) when ?NOTICE - Age > Ttl * 3 div 10 -> min(jitter(Ttl div 3), ?NOTICE - Age);
-renewal_delay(Ttl, _) -> jitter(Ttl div 3).
+renewal_delay(Ttl, Age) ->
+    Usual = jitter(Ttl div 3),
+    Early = Ttl * 3 div 10,
+    case ?NOTICE - Age of
+        Deadline when Deadline >= Early, Deadline < Usual -> Early - up_to(Ttl div 25);
+        _ -> Usual
+    end.
 
 %% The delay after a failed call.
 -spec retry_delay(IsStarting :: boolean()) -> pos_integer().
@@ -94,6 +102,9 @@ renewal_retry_delay(Delay, RetryAfter, {Ttl, Remaining}) when Remaining > 0 ->
     max(min(Delay, Ttl div 6), RetryAfter);
 renewal_retry_delay(Delay, RetryAfter, _) ->
     max(Delay, RetryAfter).
+
+up_to(Ms) ->
+    rand:uniform(Ms + 1) - 1.
 
 jitter(Ms) ->
     rollcall_schedule:jitter(Ms).
