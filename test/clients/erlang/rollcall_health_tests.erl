@@ -5,9 +5,17 @@ a_report_is_news_as_in_the_agent_test_() ->
     {ok, Table} = file:read_file("report-news.txt"),
     {match, Rows} = re:run(Table, "^(\\d) +(\\d+) +(\\d) +(\\w+)", [global, multiline, {capture, all_but_first, list}]),
     [
-        ?_assertEqual(list_to_atom(IsNews), rollcall_health:is_news(report(Now), sent(report(Sent), Repeated)))
+        ?_assertEqual(list_to_atom(IsNews), rollcall_health:news(report(Now), sent(report(Sent), Repeated)) =/= none)
      || [Sent, Repeated, Now, IsNews] <- Rows
     ].
+
+only_what_no_deploy_explains_is_a_fault_test() ->
+    News = fun(Changes) -> rollcall_health:news(maps:merge(report("1"), Changes), sent(report("0"), "0")) end,
+    Missing = fun(Cause, IsUnexpected) -> News(#{missing => [{<<"b@h">>, {Cause, IsUnexpected}}]}) end,
+    ?assertEqual([change, change], [Missing(none, false), Missing(not_registered, false)]),
+    ?assertEqual([fault, fault], [Missing(none, true), Missing(epmd_unreachable, false)]),
+    ?assertEqual(fault, News(#{unsynced => true})),
+    ?assertEqual(first, rollcall_health:news(report("0"), rollcall_health:new(0))).
 
 sent(Report, Repeated) ->
     rollcall_health:sent(Report, list_to_integer(Repeated), rollcall_health:sent(Report, 0, rollcall_health:new(0))).

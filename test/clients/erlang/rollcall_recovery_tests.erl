@@ -42,7 +42,8 @@ the_join_check_of_a_silent_node_expires_in_time_test() ->
 
 a_change_in_a_busy_cluster_is_planned_in_time_test() ->
     assert_in_time([?INTERVAL, plan_pause()]),
-    [assert_in_time([?INTERVAL, change_delay(connected, IsFormed)]) || IsFormed <- [true, false]],
+    [assert_in_time([?INTERVAL, change_delay(connected, IsSettled)]) || IsSettled <- [true, false]],
+    [assert_in_time([?INTERVAL, change_delay(Change, true)]) || Change <- [disconnected, long_poll]],
     Planned = rollcall_schedule:planned(0, rollcall_schedule:new(0)),
     ?assertNot(rollcall_schedule:has_just_planned(?LIMIT - ?INTERVAL, Planned)).
 
@@ -59,8 +60,8 @@ assert_in_time(Waits) ->
 retry_delay(IsStarting) ->
     longest(fun() -> rollcall_requests:retry_delay(IsStarting) end).
 
-change_delay(Change, IsFormed) ->
-    Situation = #{mode => long_polls, is_formed => IsFormed},
+change_delay(Change, IsSettled) ->
+    Situation = #{mode => long_polls, is_settled => IsSettled, peers => 10000},
     longest(fun() -> element(2, rollcall_requests:after_change(Change, Situation)) end).
 
 redial_delay(Max) ->

@@ -2,16 +2,45 @@
 -include_lib("eunit/include/eunit.hrl").
 
 %% Each example says how its node differs from this one.
--define(MEMBER, #{mode => renewals, is_formed => true, is_behind => false, turn => 50, has_lasting_fault => false}).
+-define(MEMBER, #{
+    mode => renewals,
+    is_formed => true,
+    is_settled => true,
+    peers => 20,
+    reconnects => true,
+    is_behind => false,
+    turn => 50,
+    has_lasting_fault => false
+}).
 
 a_change_causes_a_plan_test_() ->
     examples(fun rollcall_requests:after_change/2, [
-        {connected, #{}, {recheck, 1000, 1101}},
-        {connected, #{is_formed => false}, {plan, 200}},
-        {disconnected, #{}, soon},
+        {connected, #{}, at_renewal},
+        {connected, #{reconnects => false}, {recheck, 1000, 3000}},
+        {connected, #{mode => plans}, {recheck, 1000, 3000}},
+        {connected, #{is_settled => false}, {recheck, 1000, 1101}},
+        {connected, #{is_settled => false, is_formed => false}, {plan, 200}},
+        {disconnected, #{}, at_renewal},
+        {disconnected, #{is_settled => false}, soon},
+        {disconnected, #{mode => plans}, {members_changed, 0, 2000}},
+        {disconnected, #{mode => long_polls, peers => 650}, {members_changed, 0, 5000}},
+        {drained, #{}, only_at_renewal},
+        {drained, #{is_behind => true}, at_renewal},
+        {drained, #{is_settled => false}, soon},
         {restarted, #{}, soon},
         {renewal, #{}, soon},
-        {long_poll, #{mode => long_polls}, {members_changed, 50}}
+        {long_poll, #{mode => long_polls}, {members_changed, 0, 2000}},
+        {long_poll, #{mode => long_polls, is_settled => false}, {members_changed, 50}}
+    ]).
+
+a_report_gets_a_request_of_its_own_test_() ->
+    examples(fun(News, Situation) -> {report, rollcall_requests:report_delay(News, Situation)} end, [
+        {none, #{mode => plans}, {report, never}},
+        {change, #{}, {report, never}},
+        {change, #{mode => long_polls}, {report, 0, 2000}},
+        {change, #{is_settled => false, peers => 0}, {report, 0}},
+        {first, #{}, {report, 0, 2000}},
+        {fault, #{}, {report, 0, 2000}}
     ]).
 
 a_plan_says_when_the_next_is_due_test_() ->

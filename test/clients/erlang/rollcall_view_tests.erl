@@ -54,6 +54,45 @@ it_leaves_a_node_that_the_function_knows_to_the_plan_while_the_source_fails_test
     View = plan("source dns failed\npeers\npolicy - yes", [], says(known@h, stays, new())),
     ?assertEqual([], redials([], rollcall_view:remember(world([known@h]), View))).
 
+it_redials_a_lost_peer_until_a_plan_has_seen_the_loss_test() ->
+    Lines = "peers b@h\npolicy - yes",
+    Lost = lose(b@h, plan(Lines, [b@h], new())),
+    ?assertEqual([<<"b@h">>], own_redials(Lost)),
+    ?assertEqual([<<"b@h">>], own_redials(plan(Lines, [b@h], Lost))),
+    ?assertEqual([], own_redials(plan(Lines, [], Lost))),
+    ?assertEqual([], own_redials(lose(b@h, plan("peers b@h\npolicy - no", [b@h], new())))).
+
+a_peer_that_has_announced_its_shutdown_is_neither_redialled_nor_missing_test() ->
+    Stopped = lose(b@h, rollcall_view:stopping(b@h, plan("peers b@h\npolicy - yes", [b@h], new()))),
+    ?assertEqual({[], []}, {own_redials(Stopped), rollcall_view:missing(world([]), Stopped)}).
+
+it_redials_a_member_that_no_plan_has_named_only_in_an_outage_test() ->
+    Unknown = plan("peers\npolicy - yes", [], new()),
+    Replaced = lose(b@h, plan("peers\npolicy - yes\nleft b@h", [b@h], new())),
+    Lost = [lose(b@h, rollcall_view:remember(world([b@h]), says(b@h, stays, View))) || View <- [Unknown, Replaced]],
+    [?assertEqual({[], [<<"b@h">>]}, {own_redials(View), redials([], View)}) || View <- Lost].
+
+a_node_is_settled_only_while_it_has_enough_peers_test() ->
+    IsSettled = fun(MinPeers, Nodes) ->
+        View = plan(["formed yes\npeers b@h c@h\npolicy ", MinPeers, " yes"], [b@h, c@h], new()),
+        rollcall_view:is_settled(world(Nodes), View)
+    end,
+    ?assertEqual([true, false, false], [IsSettled("-", [b@h]), IsSettled("2", [b@h]), IsSettled("0", [guest@h])]).
+
+a_drained_node_ends_the_rechecks_only_if_nothing_else_is_pending_test() ->
+    HasDrained = fun(Line) ->
+        View = plan(["source one complete\npeers c@h\npolicy - yes\nleft b@h\nrevision a\n", Line], [b@h, c@h], new()),
+        rollcall_view:has_drained(b@h, world([c@h]), View)
+    end,
+    Pending = ["delisted c@h", "left b@h c@h", "left a@h b@h", "left", "peers c@h known@h", "source two partial"],
+    ?assertEqual([""], lists:filter(HasDrained, ["" | Pending])).
+
+lose(Node, View) ->
+    rollcall_view:disconnected(Node, connection_closed, View).
+
+own_redials(View) ->
+    [Name || {Name, _} <- rollcall_view:to_redial(own, world([]), View)].
+
 new() ->
     rollcall_view:new(world([])).
 

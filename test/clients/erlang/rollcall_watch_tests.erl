@@ -48,6 +48,11 @@ a_plan_from_an_instance_that_lags_is_repeated_once_test() ->
     ?assert(rollcall_watch:is_behind(Plan(Heard))),
     ?assertNot(rollcall_watch:is_behind(Plan(Plan(Heard)))).
 
+a_deferred_plan_is_due_at_the_next_renewal_unless_another_came_first_test() ->
+    Deferred = rollcall_watch:defer(with_lease()),
+    ?assertMatch({changed, _}, renewed(<<"a">>, Deferred)),
+    ?assertMatch({unchanged, _}, renewed(<<"a">>, rollcall_watch:plan_requested(Deferred))).
+
 with_lease() ->
     {unchanged, Watch} = renewed(pending, rollcall_watch:new()),
     planned(?PLAN, ?HEADERS, Watch).

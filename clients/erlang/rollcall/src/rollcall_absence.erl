@@ -12,7 +12,7 @@
 
 -export([new/1, connected/2, announced/3, dial_failed/5, retain/3, unchecked/3, checked/4]).
 -export([retired/1, is_retired/2, is_stopped/2, is_gone/2, is_refusing/2, is_lasting/4, explain/2]).
--export([has_duplicate/1]).
+-export([has_shut_down/2, has_duplicate/1]).
 -export_type([absences/0, members/0]).
 
 -record(absence, {
@@ -127,6 +127,11 @@ is_retired(Name, Absences) ->
 -spec is_stopped(binary(), absences()) -> boolean().
 is_stopped(Name, Absences) ->
     (find(Name, Absences))#absence.reach =:= stopped.
+
+%% Whether the node has announced its shutdown, and has not been dialled since.
+-spec has_shut_down(binary(), absences()) -> boolean().
+has_shut_down(Name, Absences) ->
+    is_stopped(Name, Absences) andalso (find(Name, Absences))#absence.cause =:= none.
 
 %% Whether a new node need not wait for this one. A dropped node counts even if it is silent: a node that started a
 %% moment later would not know of it.

@@ -1,12 +1,12 @@
 %% @private This node's report on its connections, from which the discovery function derives the cluster's health.
 %%
 %% The report travels with each lease renewal, or without a registration with each plan request, so at rest it costs no
-%% request. A changed report is sent ahead of time, at most every 5 s. One that shows a fault is repeated twice, because
-%% the function counts a fault only when reports from both ends show it for some seconds.
+%% request. A changed report may be sent ahead of time, at most every 5 s: see rollcall_requests. One with a missing
+%% peer is repeated twice, because the function counts a fault only when reports show it for some seconds.
 -module(rollcall_health).
 
--export([report/4, new/1, sent/3, postponed/2, next_at/1, is_news/2]).
--export_type([health/0, report/0]).
+-export([report/4, new/1, sent/3, postponed/2, next_at/1, news/2]).
+-export_type([health/0, report/0, news/0]).
 
 -define(VERSION, "0.6.0").
 -define(MAX_MISSING, 10).
@@ -25,6 +25,7 @@
     silent => [node()],
     first_peer := binary() | none
 }.
+-type news() :: none | first | fault | change.
 -record(health, {
     sent = none :: report() | none,
     %% When that report was first and last sent.
@@ -68,8 +69,25 @@ postponed(Now, Health) ->
 next_at(#health{sent_at = SentAt}) ->
     SentAt + ?INTERVAL.
 
-%% Whether a report is worth a request of its own.
--spec is_news(report() | none, health()) -> boolean().
+%% What a report would tell the function.
+-spec news(report() | none, health()) -> news().
+news(Report, #health{sent = Sent} = Health) ->
+    case is_news(Report, Health) of
+        false -> none;
+        true when Sent =:= none -> first;
+        true -> kind_of(Report)
+    end.
+
+kind_of(#{missing := Missing} = Report) ->
+    case maps:get(unsynced, Report, false) orelse lists:any(fun is_fault/1, Missing) of
+        true -> fault;
+        false -> change
+    end.
+
+%% A node that does not run yet, or no longer does, is part of each deploy.
+is_fault({_, {Cause, IsUnexpected}}) ->
+    IsUnexpected orelse not lists:member(Cause, [none, not_registered]).
+
 is_news(none, _) ->
     false;
 is_news(#{missing := Missing} = Report, #health{sent = Report, since = Since, sent_at = SentAt}) ->

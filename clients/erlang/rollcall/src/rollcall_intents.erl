@@ -8,7 +8,7 @@
 %% creation, the number that differs at each start.
 %%
 %% A node that shuts down sends `{node_stopping, Pid}', which clients acknowledge too. That only tells the shutdown from
-%% a crash. The node keeps its connections for the applications that stop later, and its peers keep dialling it.
+%% a crash. The node keeps its connections for the applications that stop later, and only plans dial it again.
 -module(rollcall_intents).
 
 -export([announce/2, announce_leave/0, acknowledge/1]).

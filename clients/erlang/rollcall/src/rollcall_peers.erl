@@ -2,12 +2,12 @@
 -module(rollcall_peers).
 
 -export([new/1, update/4, add/2, remember/3, remembered/1, is_known/2, listed/1, to_redial/3, missing/4, expected/4]).
--export([is_formed/3, is_last/3, check_join/3, is_kept_out/3]).
+-export([forget_verdict/2, reconnects/1, is_formed/3, is_last/3, check_join/3, is_kept_out/3]).
 -export_type([peers/0]).
 
 -record(peers, {
     listed = [] :: [binary()],
-    %% Those of `listed' that no plan has named. They connected while this node had no plan, or every source failed.
+    %% Those of `listed' that no plan has named. They have connected since the last one, or while every source failed.
     remembered = [] :: [binary()],
     min_peers = none :: non_neg_integer() | none | unknown,
     reconnect = false :: boolean(),
@@ -69,6 +69,15 @@ remember_names(Names, #peers{listed = Listed, remembered = Remembered} = Peers) 
     New = Names -- Listed,
     Peers#peers{listed = Listed ++ New, remembered = Remembered ++ New}.
 
+%% Lets a node be remembered when it connects again, although the last plan did not want it.
+-spec forget_verdict(binary(), peers()) -> peers().
+forget_verdict(Name, #peers{judged = Judged} = Peers) ->
+    Peers#peers{judged = Judged -- [Name]}.
+
+-spec reconnects(peers()) -> boolean().
+reconnects(#peers{reconnect = Reconnect}) ->
+    Reconnect.
+
 -spec remembered(peers()) -> [binary()].
 remembered(#peers{remembered = Remembered}) ->
     Remembered.
@@ -94,7 +103,7 @@ to_redial(Connected, Peers, Intents) ->
 -spec missing([node()], peers(), intents(), absences()) -> [node()].
 missing(Connected, Peers, Intents, Absences) ->
     Names = to_redial(Connected, Peers, Intents) -- rollcall_absence:retired(Absences),
-    lists:flatmap(fun existing_node/1, Names).
+    [Node || Name <- Names, not rollcall_absence:has_shut_down(Name, Absences), Node <- existing_node(Name)].
 
 %% The peers that should be connected, whether they are or not.
 -spec expected([node()], peers(), intents(), absences()) -> [binary()].

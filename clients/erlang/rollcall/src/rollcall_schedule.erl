@@ -4,7 +4,7 @@
 %% recovery belongs here or in rollcall_requests, where rollcall_recovery_tests holds it to the 15 s of that guarantee.
 -module(rollcall_schedule).
 
--export([new/1, at/3, next/1, take_due/2]).
+-export([new/1, at/3, cancel/2, is_scheduled/2, next/1, take_due/2]).
 -export([planned/2, planned_at/1, has_just_planned/2, changed/2, begin_redials/2, redialled/2, limit_redials/2]).
 -export([response_timeout/0, hold_delay/0, refusal_delay/0, announcement_ttl/0]).
 -export([restart_check_delay/0, restart_delay/2, jitter/1]).
@@ -33,7 +33,7 @@
 %% The announcement of a join check expires after this time, because its node may have fallen silent.
 -define(EXPIRY, 10000).
 
--type task() :: plan | recheck | members_changed | redial | pause_end | restart_check | health | readiness.
+-type task() :: plan | recheck | members_changed | redial | pause_end | restart_check | health | report | readiness.
 -record(schedule, {
     deadlines = #{} :: #{task() => integer()},
     planned_at :: integer(),
@@ -53,6 +53,14 @@ at(Task, At, #schedule{deadlines = Deadlines} = Schedule) ->
     Earliest = min(At, maps:get(Task, Deadlines, At)),
     Schedule#schedule{deadlines = Deadlines#{Task => Earliest}}.
 
+-spec cancel([task()], schedule()) -> schedule().
+cancel(Tasks, #schedule{deadlines = Deadlines} = Schedule) ->
+    Schedule#schedule{deadlines = maps:without(Tasks, Deadlines)}.
+
+-spec is_scheduled(task(), schedule()) -> boolean().
+is_scheduled(Task, #schedule{deadlines = Deadlines}) ->
+    is_map_key(Task, Deadlines).
+
 %% The earliest deadline.
 -spec next(schedule()) -> integer() | never.
 next(#schedule{deadlines = Deadlines}) when map_size(Deadlines) =:= 0 -> never;
@@ -61,12 +69,12 @@ next(#schedule{deadlines = Deadlines}) -> lists:min(maps:values(Deadlines)).
 -spec take_due(Now :: integer(), schedule()) -> {[task()], schedule()}.
 take_due(Now, #schedule{deadlines = Deadlines} = Schedule) ->
     Due = [Task || {Task, At} <- maps:to_list(Deadlines), At =< Now],
-    {Due, Schedule#schedule{deadlines = maps:without(Due, Deadlines)}}.
+    {Due, cancel(Due, Schedule)}.
 
-%% Records that a plan was requested. It replaces the recheck of the last one.
+%% Records that a plan was requested. It replaces the recheck of the last one, and covers each change so far.
 -spec planned(Now :: integer(), schedule()) -> schedule().
-planned(Now, #schedule{deadlines = Deadlines} = Schedule) ->
-    Schedule#schedule{planned_at = Now, deadlines = maps:remove(recheck, Deadlines)}.
+planned(Now, Schedule) ->
+    cancel([recheck, members_changed], Schedule#schedule{planned_at = Now}).
 
 -spec planned_at(schedule()) -> integer().
 planned_at(#schedule{planned_at = PlannedAt}) ->

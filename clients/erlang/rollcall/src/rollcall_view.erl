@@ -5,7 +5,7 @@
 -module(rollcall_view).
 
 -export([new/1, resume/2, plan_request/2, planned/4, plan_failed/3, rest/2, has_lasting_fault/3]).
--export([unchecked/3, checked/4]).
+-export([unchecked/3, checked/4, is_settled/2, has_drained/3, reconnects/1]).
 -export([connected/2, disconnected/3, announced/3, stopping/2, restarted/2, remember/2, add_peers/2]).
 -export([to_dial/3, to_redial/3, dial_succeeded/2, dial_failed/4]).
 -export([count_peers/2, confirm_formed/1, left/1, check_join/2, is_kept_out/2]).
@@ -32,6 +32,10 @@
     left = unknown :: [binary()] | unknown,
     %% The peers that the last plan leaves to this node to redial.
     redials = [] :: [binary()],
+    %% The peers whose connection has ended unannounced, and that no plan has seen disconnected.
+    lost = [] :: [binary()],
+    %% Whether the last plan is known to have no delisted node.
+    lists_all = false :: boolean(),
     sources = #{} :: #{Id :: binary() => Outcome :: binary()},
     lag = ?LAG :: pos_integer(),
     is_formed = false :: boolean(),
@@ -74,8 +78,13 @@ planned(#{connected := Judged}, Plan, #{connected := Connected} = World, View) -
     Peers = rollcall_peers:update(Plan, Judged, Connected, View#view.peers),
     Absences = rollcall_absence:retain(rollcall_peers:listed(Peers), Connected, View#view.absences),
     Next = View#view{state = State, sources = Sources, is_formed = IsFormed, peers = Peers, absences = Absences},
-    Left = maps:get(left, Plan, unknown),
-    mark_delisted(Plan, World, Next#view{left = Left, lag = maps:get(lag, Plan, ?LAG), redials = []}).
+    mark_delisted(Plan, World, Next#view{
+        left = maps:get(left, Plan, unknown),
+        lag = maps:get(lag, Plan, ?LAG),
+        redials = [],
+        lost = [Name || Name <- View#view.lost, lists:member(Name, Judged)],
+        lists_all = maps:get(delisted, Plan, unknown) =:= [] andalso outcomes(Next) =:= [<<"complete">>]
+    }).
 
 mark_delisted(#{delisted := Delisted} = Plan, World, View) ->
     checked(listed(View), {none, {unlisted, Delisted, maps:get(dropped, Plan, [])}}, World, View);
@@ -120,12 +129,24 @@ checked(Names, Members, World, #view{absences = Before} = View) ->
 %% What peers do
 
 -spec connected(node(), view()) -> view().
-connected(Node, #view{absences = Absences, redials = Redials} = View) ->
-    View#view{absences = rollcall_absence:connected(Node, Absences), redials = Redials -- [atom_to_binary(Node)]}.
+connected(Node, #view{absences = Absences, redials = Redials, lost = Lost} = View) ->
+    Name = atom_to_binary(Node),
+    Next = View#view{absences = rollcall_absence:connected(Node, Absences)},
+    Next#view{redials = Redials -- [Name], lost = Lost -- [Name]}.
 
 -spec disconnected(node(), Reason :: atom(), view()) -> view().
-disconnected(Node, Reason, #view{disconnects = Disconnects} = View) ->
-    View#view{disconnects = rollcall_disconnects:add(Node, Reason, Disconnects)}.
+disconnected(Node, Reason, #view{disconnects = Disconnects, lost = Lost, peers = Peers} = View) ->
+    Name = atom_to_binary(Node),
+    Next = View#view{disconnects = rollcall_disconnects:add(Node, Reason, Disconnects)},
+    case {is_leaving(Name, View), rollcall_absence:is_stopped(Name, View#view.absences)} of
+        %% Its successor may have the same name.
+        {true, _} -> Next#view{peers = rollcall_peers:forget_verdict(Name, Peers)};
+        {false, true} -> Next;
+        {false, false} -> Next#view{lost = [Name | Lost]}
+    end.
+
+is_leaving(Name, #view{left = Left}) ->
+    Left =/= unknown andalso lists:member(Name, Left).
 
 -spec announced({node(), stays | leaves, Sender :: pid()}, world(), view()) -> view().
 announced({Node, Intent, _} = Announcement, #{now := Now}, #view{intents = Intents, absences = Absences} = View) ->
@@ -145,8 +166,8 @@ restarted({Node, Notice}, #view{intents = Intents, peers = Peers} = View) when m
 restarted(_, View) ->
     View.
 
-%% Makes peers of the connected nodes that have a client or an agent, for a node that no plan tells of them. Otherwise
-%% two nodes that restart in turn during an outage would each wait for the other's dial.
+%% Makes peers of the connected nodes that have a client or an agent, until a plan judges them. Otherwise two nodes
+%% that restart in turn during an outage would each wait for the other's dial.
 -spec remember(world(), view()) -> view().
 remember(#{connected := Connected}, #view{intents = Intents} = View) ->
     add_peers([Node || Node <- Connected, maps:get(Node, Intents, none) =:= stays], View).
@@ -179,15 +200,20 @@ to_dial(Node, Reason, #{now := Now}, #view{intents = Intents, ended = Ended} = V
     end.
 
 %% The dials that no plan will name: `all' while there is none. Otherwise they are this node's `own': those that the
-%% last plan leaves to it, and those of the remembered peers.
+%% last plan leaves to it, and those of the peers that it has lost since. Only a plan knows whether `hosts' allows a
+%% remembered peer, so that is dialled only while no plan can tell.
 -spec to_redial(all | own, world(), view()) -> [{Name :: binary(), Reason :: binary()}].
-to_redial(Which, #{connected := Connected}, #view{peers = Peers, intents = Intents, redials = Redials}) ->
-    Remembered = rollcall_peers:remembered(Peers),
+to_redial(Which, #{connected := Connected}, #view{peers = Peers, intents = Intents, redials = Redials} = View) ->
+    Own =
+        case is_uninformed(View) of
+            true -> View#view.lost ++ rollcall_peers:remembered(Peers);
+            false -> View#view.lost -- rollcall_peers:remembered(Peers)
+        end,
     Lost = [
         Name
-     || Which =:= all orelse Remembered =/= [],
+     || Which =:= all orelse Own =/= [],
         Name <- rollcall_peers:to_redial(Connected, Peers, Intents),
-        Which =:= all orelse lists:member(Name, Remembered)
+        Which =:= all orelse lists:member(Name, Own)
     ],
     Failed = Redials -- [atom_to_binary(Node) || Node <- Connected],
     [{Name, <<"lost">>} || Name <- Lost ++ (Failed -- Lost)].
@@ -213,6 +239,20 @@ count_peers(#{connected := Connected}, #view{peers = Peers, intents = Intents} =
 -spec confirm_formed(view()) -> view().
 confirm_formed(#view{is_formed = IsFormed, peers = Peers, intents = Intents, absences = Absences} = View) ->
     View#view{is_formed = IsFormed orelse rollcall_peers:is_last(Peers, Intents, Absences)}.
+
+%% Whether this node is formed and has a peer, by the last plan and by its connections.
+-spec is_settled(world(), view()) -> boolean().
+is_settled(World, View) ->
+    is_formed(View) andalso has_peer(World, View) andalso is_formed(count_peers(World, View)).
+
+%% Whether a disconnected node was the last that the plan was draining, and leaves no removal or dial to time.
+-spec has_drained(node(), world(), view()) -> boolean().
+has_drained(Node, #{self := Self, connected := Connected} = World, View) ->
+    IsLeaving = fun(Each) -> is_leaving(atom_to_binary(Each), View) end,
+    View#view.lists_all andalso
+        IsLeaving(Node) andalso
+        not lists:any(IsLeaving, [Self | Connected]) andalso
+        missing(World, View) =:= [].
 
 %% A node that has left is not formed, even if the plan still counts its peers.
 -spec left(view()) -> view().
@@ -246,6 +286,10 @@ members(#view{intents = Intents}) ->
 -spec outcomes(view()) -> [binary()].
 outcomes(#view{sources = Sources}) ->
     lists:usort(maps:values(Sources)).
+
+-spec reconnects(view()) -> boolean().
+reconnects(#view{peers = Peers}) ->
+    rollcall_peers:reconnects(Peers).
 
 -spec is_formed(view()) -> boolean().
 is_formed(#view{is_formed = IsFormed}) ->

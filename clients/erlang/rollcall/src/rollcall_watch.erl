@@ -8,7 +8,7 @@
 %% - `plans': only the next plan shows a change.
 -module(rollcall_watch).
 
--export([new/0, mode/1, renewed/2, plan_requested/1, planned/3, plan_failed/1, is_behind/1]).
+-export([new/0, mode/1, defer/1, renewed/2, plan_requested/1, planned/3, plan_failed/1, is_behind/1]).
 -export([revision/1, request/2, done/3]).
 -export_type([watch/0, renewal/0]).
 
@@ -22,6 +22,8 @@
     renewal = none :: renewal(),
     %% Whether the last renewal calls for a plan, and whether that has been requested.
     change = none :: none | heard | requested,
+    %% Whether the connections have changed since the last plan, so that the next renewal calls for one in any case.
+    is_deferred = false :: boolean(),
     %% Whether the last plan lacks the change for which it was requested.
     is_behind = false :: boolean(),
     %% A server that is stopping declines one long poll. Its successor is asked again.
@@ -40,6 +42,11 @@ mode(#watch{plan_revision = Revision, renewal = Renewal}) when Revision =/= none
 mode(#watch{revision = Revision, long_polls = LongPolls}) when Revision =/= none, LongPolls =/= declined -> long_polls;
 mode(_) -> plans.
 
+%% Puts a plan off until the next renewal.
+-spec defer(watch()) -> watch().
+defer(Watch) ->
+    Watch#watch{is_deferred = true}.
+
 %% Records a renewal, and returns whether the last plan is out of date. It is if it relied on renewals that have ended.
 -spec renewed(renewal(), watch()) -> {changed | unchanged, watch()}.
 renewed(Renewal, #watch{plan_revision = Revision} = Watch) ->
@@ -47,12 +54,13 @@ renewed(Renewal, #watch{plan_revision = Revision} = Watch) ->
     case {Renewal, mode(Watch)} of
         {none, renewals} -> {changed, Next};
         _ when is_binary(Renewal), Renewal =/= Revision -> {changed, Next#watch{change = heard}};
+        _ when Watch#watch.is_deferred -> {changed, Next};
         _ -> {unchanged, Next}
     end.
 
 -spec plan_requested(watch()) -> watch().
-plan_requested(#watch{change = heard} = Watch) -> Watch#watch{change = requested};
-plan_requested(Watch) -> Watch#watch{change = none}.
+plan_requested(#watch{change = heard} = Watch) -> Watch#watch{change = requested, is_deferred = false};
+plan_requested(Watch) -> Watch#watch{change = none, is_deferred = false}.
 
 -spec planned(Plan :: map(), Headers :: list(), watch()) -> watch().
 planned(Plan, Headers, #watch{change = Change, renewal = Renewal} = Watch) ->
