@@ -1,12 +1,12 @@
 // Whether a caller can stop planning until a source's response or a connection changes. That matters where each plan is
 // a billed request. A topology's clock advances only with plans, so a caller must keep planning while any delay runs on
-// that clock. Repeating a failed dial needs no plan.
+// that clock. Repeating a failed dial or disconnect needs no plan.
 import type { NodeName } from '../model/node-name.ts'
 import { confirmOf, graceOf } from '../model/policy.ts'
 import type { UnlinkedPeer } from './connect.ts'
 import type { DecidedTopology } from './disconnect.ts'
 import { noticeLifetimeMs } from './leave-notice.ts'
-import { forgetAtClock, isDeparting, type NodeStatus } from './node-status.ts'
+import { forgetAtClock, type NodeStatus } from './node-status.ts'
 import { knownNodes, ownEntry, periodOf, type SourceState } from './state.ts'
 import type { PlanContext } from './types.ts'
 import type { UnlinkedReview } from './unlinked.ts'
@@ -15,7 +15,7 @@ type PlannedTopology = DecidedTopology & { readonly topology: string; readonly r
 
 /** What further plans would do if no response and no connection changed. */
 export interface Outlook {
-  /** For how long they would only repeat `redials`, in ms. 0 if they have more to decide. */
+  /** For how long they would only repeat `redials` and the disconnects, in ms. 0 if they have more to decide. */
   readonly steadyMs: number
   /** The peers that they would keep dialling. */
   readonly redials: readonly NodeName[]
@@ -23,17 +23,17 @@ export interface Outlook {
   readonly left: readonly NodeName[]
 }
 
-/** Derives the outlook from the topologies of a finished plan. `leave` is the plan's. */
-export function outlookOf(topologies: readonly PlannedTopology[], leave: boolean, context: PlanContext): Outlook {
+/** Derives the outlook from the topologies of a finished plan. A caller that is leaving dials nobody. */
+export function outlookOf(topologies: readonly PlannedTopology[], isLeaving: boolean, context: PlanContext): Outlook {
   return {
-    steadyMs: Math.min(...topologies.map((each) => steadyMs(each, leave, context))),
-    redials: leave ? [] : topologies.flatMap(redialsOf).map(({ node }) => node),
+    steadyMs: Math.min(...topologies.map((each) => steadyMs(each, isLeaving, context))),
+    redials: isLeaving ? [] : topologies.flatMap(redialsOf).map(({ node }) => node),
     left: topologies.flatMap((each) => leftOf(each, context)),
   }
 }
 
-function steadyMs(topology: PlannedTopology, leave: boolean, context: PlanContext): number {
-  const hasWork = leave ? topology.review.connected > 0 : isRemoving(topology, context) || hasUndecidedDials(topology)
+function steadyMs(topology: PlannedTopology, isLeaving: boolean, context: PlanContext): number {
+  const hasWork = awaitsRemoval(topology, context) || (!isLeaving && hasUndecidedDials(topology, context))
   if (hasWork || lagsBehindSources(topology, context) || hasRunningDelay(topology, context)) return 0
   const lifetimeMs = noticeLifetimeMs(topology.policy)
   const noticeAges = leftOf(topology, context).flatMap((node) => context.input.farewells?.[node] ?? [])
@@ -49,10 +49,12 @@ function lagsBehindSources({ topology, state }: PlannedTopology, { input }: Plan
   })
 }
 
-/** Whether a connected node, or this one, is on its way out of the cluster. */
-function isRemoving({ statuses, guard, policy }: PlannedTopology, { linked }: PlanContext): boolean {
-  const isPending = (status: NodeStatus) =>
-    status.kind === 'absent' ? !guard?.limited : isDeparting(status) && policy.disconnect !== 'never'
+/** Whether the delay before a removal runs for a connected node, or for this one. */
+function awaitsRemoval({ statuses, guard, policy, state }: PlannedTopology, { linked }: PlanContext): boolean {
+  function isPending(status: NodeStatus): boolean {
+    if (status.kind === 'absent') return !guard?.limited
+    return status.kind === 'leaving' && policy.disconnect !== 'never' && state.clock - status.sinceClock < policy.drain
+  }
   return [...statuses].some(([node, status]) => linked.has(node) && isPending(status))
 }
 
@@ -86,13 +88,16 @@ function startClocksOf(source: SourceState, self: NodeName): number[] {
 }
 
 /** Only a plan times a first dial, takes turns within `dialsPerRound`, and replaces a neighbour whose dial failed. */
-function hasUndecidedDials(topology: PlannedTopology): boolean {
+function hasUndecidedDials(topology: PlannedTopology, { outcomes }: PlanContext): boolean {
   const { mesh, policy } = topology
+  function isUndecided({ node, peer }: UnlinkedPeer): boolean {
+    if (peer.linked) return true
+    if (mesh !== 'full' && 'degree' in mesh) return peer.attempt < 2
+    // The caller may have redialled a lost peer by itself.
+    return peer.attempt === 0 && outcomes.get(node)?.ok !== false
+  }
   const redials = redialsOf(topology)
-  const attemptsNeeded = mesh !== 'full' && 'degree' in mesh ? 2 : 1
-  return (
-    redials.length > policy.dialsPerRound || redials.some(({ peer }) => peer.attempt < attemptsNeeded || peer.linked)
-  )
+  return redials.length > policy.dialsPerRound || redials.some(isUndecided)
 }
 
 function redialsOf({ review, policy }: PlannedTopology): UnlinkedPeer[] {

@@ -102,7 +102,7 @@ export function planWithPeers(before: State | undefined, given: PlanInput): Plan
   return {
     plan: result,
     peers: () => (isLeaving ? [] : planned.flatMap((each) => wantedPeers(each, state, context))),
-    outlook: () => outlookOf(planned, leave, context),
+    outlook: () => outlookOf(planned, isLeaving, context),
   }
 }
 

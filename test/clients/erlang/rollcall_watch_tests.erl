@@ -42,7 +42,7 @@ renewals_replace_long_polls_while_they_and_the_plans_have_a_revision_test() ->
     ?assertMatch({unchanged, _}, renewed(none, Failed)).
 
 a_plan_from_an_instance_that_lags_is_repeated_once_test() ->
-    ?assertMatch({unchanged, _}, renewed(<<"a">>, with_lease())),
+    ?assertMatch({confirmed, _}, renewed(<<"a">>, with_lease())),
     {changed, Heard} = renewed(<<"b">>, with_lease()),
     Plan = fun(Watch) -> planned(?PLAN, ?HEADERS, rollcall_watch:plan_requested(Watch)) end,
     ?assert(rollcall_watch:is_behind(Plan(Heard))),
@@ -51,7 +51,7 @@ a_plan_from_an_instance_that_lags_is_repeated_once_test() ->
 a_deferred_plan_is_due_at_the_next_renewal_unless_another_came_first_test() ->
     Deferred = rollcall_watch:defer(with_lease()),
     ?assertMatch({changed, _}, renewed(<<"a">>, Deferred)),
-    ?assertMatch({unchanged, _}, renewed(<<"a">>, rollcall_watch:plan_requested(Deferred))).
+    ?assertMatch({confirmed, _}, renewed(<<"a">>, rollcall_watch:plan_requested(Deferred))).
 
 with_lease() ->
     {unchanged, Watch} = renewed(pending, rollcall_watch:new()),

@@ -28,17 +28,17 @@ function historyOf(seed: number) {
   const situations = Array.from({ length: 4 }, () => ({
     responses: sources.map(responseOf),
     running: PEERS.filter(() => pick(true, true, true, false)),
+    isReconnected: pick(true, false),
   }))
   return { web: { sources, policy, intervalMs: INTERVAL_MS, mesh: pick('full', 'full', { degree: 2 }) }, situations }
 }
 
-it('a plan is steady only if later ones decide the same, and nearly every lasting situation becomes steady', () => {
-  const counts = { all: 0, steady: 0 }
+it('a plan is steady only if later ones decide the same, and every lasting situation becomes steady', () => {
   for (let seed = 0; seed < (isFull ? 3_000 : 100); seed++) {
     const { web, situations } = historyOf(seed)
     const caller = { self: SELF, now: 0, links: [], outcomes: [] }
     let state
-    for (const { responses, running } of situations) {
+    for (const { responses, running, isReconnected } of situations) {
       caller.links = caller.links.filter((node) => running.includes(node))
       let promised
       for (let count = 0; count < PLANS; count++) {
@@ -55,16 +55,15 @@ it('a plan is steady only if later ones decide the same, and nearly every lastin
         state = plan.state
         caller.outcomes = plan.connect.map(({ node }) => ({ node, ok: running.includes(node) }))
         const added = caller.outcomes.flatMap(({ node, ok }) => (ok ? node : []))
-        const kept = caller.links.filter((node) => !leave && disconnect.every((each) => each.node !== node))
-        caller.links = [...kept, ...added]
-        // A new connection is a change.
-        if (added.length > 0) promised = undefined
+        // A partial mesh closes a surplus connection again after each long delay, which only plans can time.
+        const closed = disconnect.filter(({ reason }) => !isReconnected || reason === 'not_chosen')
+        const isKept = (node) => (isReconnected || !leave) && closed.every((each) => each.node !== node)
+        const hasChanged = added.length > 0 || !caller.links.every(isKept)
+        caller.links = [...caller.links.filter(isKept), ...added]
+        if (hasChanged) promised = undefined
         else if (steadyMs > 0) promised = decided
       }
-      counts.all++
-      if (promised) counts.steady++
+      assert.ok(promised, `seed ${seed} is not steady at ${caller.now}`)
     }
   }
-  // A node that is listed as leaving keeps planning while that source fails.
-  assert.ok(counts.steady > 0.97 * counts.all, JSON.stringify(counts))
 })

@@ -143,6 +143,12 @@ describe('a plan', () => {
     assert.equal((await run([A, B, C], [B])).rest, `1800000 30000 ${C}`)
   })
 
+  it('rests at once beside a lost peer that the node has redialled by itself', async () => {
+    const { run, plan } = setUp().instance()
+    await run([A, B, C])
+    assert.equal((await plan([B], { ended: [{ node: C, ok: false }] })).rest, `1800000 5000 ${C}`)
+  })
+
   it('names a delisted peer, and does not rest during its grace period', async () => {
     const { run } = setUp().instance()
     await run([A, B, C])

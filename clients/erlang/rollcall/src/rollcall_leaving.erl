@@ -2,7 +2,7 @@
 -module(rollcall_leaving).
 
 -export([new/0, reason/1, leave/3, rejoin/1, closed/3, connected/3, disconnected/3, again/3]).
--export([evictions/3, must_stay/2, was_evicted/2, is_unwanted/2]).
+-export([evictions/3, due_evictions/2, must_stay/2, was_evicted/2, is_unwanted/2]).
 -export_type([leaving/0, reason/0]).
 
 %% For this long, a peer that reconnects this node may just have missed its leave notice.
@@ -107,13 +107,17 @@ again(#{is_complete := IsComplete}, Now, #leaving{phase = #left{since = Since} =
 
 %% Records the disconnects of a plan, and returns those that are due.
 -spec evictions(Plan :: map(), rollcall_view:world(), leaving()) -> {[{node(), binary()}], leaving()}.
-evictions(#{disconnect := Disconnects} = Plan, #{now := Now, connected := Connected}, Leaving) ->
-    Removals = maps:from_list(Disconnects),
+evictions(#{disconnect := Disconnects} = Plan, World, Leaving) ->
+    due_evictions(World, Leaving#leaving{removals = maps:from_list(Disconnects), departing = departing(Plan, Leaving)}).
+
+%% The disconnects of the last plan that are due, for the first time or again.
+-spec due_evictions(rollcall_view:world(), leaving()) -> {[{node(), binary()}], leaving()}.
+due_evictions(#{now := Now, connected := Connected}, #leaving{removals = Removals} = Leaving) ->
     Recent = maps:filter(fun(_, At) -> Now - At < ?EVICT_AGAIN end, Leaving#leaving.evicted_at),
     Nodes = [Node || Node <- Connected -- maps:keys(Recent), is_map_key(atom_to_binary(Node), Removals)],
     Due = [{Node, maps:get(atom_to_binary(Node), Removals)} || Node <- Nodes],
     EvictedAt = maps:merge(Recent, maps:from_keys(Nodes, Now)),
-    {Due, Leaving#leaving{removals = Removals, departing = departing(Plan, Leaving), evicted_at = EvictedAt}}.
+    {Due, Leaving#leaving{evicted_at = EvictedAt}}.
 
 departing(#{disconnect := Disconnects} = Plan, #leaving{departing = Before}) ->
     Removed = [Name || {Name, Reason} <- Disconnects, Reason =/= <<"not_chosen">>],

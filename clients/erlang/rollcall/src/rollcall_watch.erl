@@ -48,13 +48,14 @@ defer(Watch) ->
     Watch#watch{is_deferred = true}.
 
 %% Records a renewal, and returns whether the last plan is out of date. It is if it relied on renewals that have ended.
--spec renewed(renewal(), watch()) -> {changed | unchanged, watch()}.
+-spec renewed(renewal(), watch()) -> {changed | confirmed | unchanged, watch()}.
 renewed(Renewal, #watch{plan_revision = Revision} = Watch) ->
     Next = Watch#watch{renewal = Renewal},
     case {Renewal, mode(Watch)} of
         {none, renewals} -> {changed, Next};
         _ when is_binary(Renewal), Renewal =/= Revision -> {changed, Next#watch{change = heard}};
         _ when Watch#watch.is_deferred -> {changed, Next};
+        {Revision, renewals} -> {confirmed, Next};
         _ -> {unchanged, Next}
     end.
 
