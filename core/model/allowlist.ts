@@ -17,6 +17,12 @@ export interface Dialable {
   readonly names?: NameRule | undefined
 }
 
+/** The same, for a caller that makes many plans from one list. */
+export interface CheckedDialable extends Dialable {
+  /** The result of {@link nodesInside} for that list. The hosts in these names are not matched again. */
+  readonly inside?: ReadonlySet<NodeName> | undefined
+}
+
 /** A node, and the address that is dialled instead of the host in its name. */
 export interface DialTarget {
   readonly node: NodeName
@@ -33,11 +39,18 @@ interface AddressRange {
 const ranges = new Map<string, AddressRange | undefined>()
 
 /** Why a node may not be dialled; undefined if it may. A listed address is dialled instead of the host in the name, so both must be allowed. */
-export function whyNotDialable({ node, address }: DialTarget, { hosts, allow, names }: Dialable): string | undefined {
+export function whyNotDialable({ node, address }: DialTarget, rules: CheckedDialable): string | undefined {
+  const { hosts, allow, names, inside } = rules
   if (names === 'erlang' && !isErlangName(node)) return 'not an Erlang node name: it has a port or a special character'
   if (names === 'shell-safe' && !isShellSafe(node)) return 'unsafe as a program argument'
   if (allow?.some((pattern) => matches(pattern, node)) === false) return 'outside allow'
+  if (address === undefined && inside?.has(node)) return undefined
   return hostOutside({ node, address }, hosts) === undefined ? undefined : 'outside hosts'
+}
+
+/** The members whose names have a host that `hosts` allows. */
+export function nodesInside(members: readonly Member[], hosts: Dialable['hosts']): Set<NodeName> {
+  return new Set(members.map(({ node }) => node).filter((node) => hostOutside({ node }, hosts) === undefined))
 }
 
 /** The host in a node's name, or else in its address, that `hosts` does not allow. Undefined if there is none. */
@@ -53,7 +66,7 @@ export function hostOutside({ node, address }: DialTarget, hosts: Dialable['host
  */
 export function withDialable<Given extends Observation>(
   observation: Given,
-  rules: Dialable,
+  rules: CheckedDialable,
   { self, isController = false }: { readonly self: NodeName; readonly isController?: boolean | undefined },
 ): Given {
   const { members, updates } = observation
@@ -107,7 +120,8 @@ function matchesName(entry: string, host: string): boolean {
 
 /** Returns an address as 32 or 128 binary digits. An IPv4-mapped IPv6 address is the IPv4 address. Undefined for anything else. */
 function bitsOf(host: string): string | undefined {
-  const [quad, groups] = [parseIpv4(host), parseIpv6(host)]
+  const quad = parseIpv4(host)
+  const groups = quad ? undefined : parseIpv6(host)
   const isMapped = groups?.slice(0, 6).join() === '0,0,0,0,0,65535'
   const numbers = quad ?? groups?.slice(isMapped ? 6 : 0)
   return numbers?.map((number) => number.toString(2).padStart(quad ? 8 : 16, '0')).join('')

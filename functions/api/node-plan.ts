@@ -1,5 +1,5 @@
 // Runs the core's plan for one node, on the cached responses of the sources.
-import { hostOutside } from '../../core/model/allowlist.ts'
+import { type CheckedDialable, hostOutside, nodesInside } from '../../core/model/allowlist.ts'
 import { type Member, memberNamed } from '../../core/model/member.ts'
 import { isErlangName, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
 import { droppedNodes } from '../../core/plan/dropped.ts'
@@ -8,6 +8,7 @@ import { planWithPeers } from '../../core/plan/plan.ts'
 import type { Plan, PlanTopology } from '../../core/plan/types.ts'
 import type { CachedSource } from '../cache/cached-source.ts'
 import { planRevisionOf } from '../cache/plan-revision.ts'
+import type { MembersSnapshot } from '../cache/snapshot.ts'
 import { NO_RESPONSE_YET, type TopologyCache } from '../cache/topology-cache.ts'
 import type { PlanFallback } from '../http/plain-text.ts'
 import type { Refresh } from './plan-refresh.ts'
@@ -28,20 +29,30 @@ export interface NodePlan {
   readonly fallback: () => PlanFallback
 }
 
+/** What all plans from one list have in common. */
+interface ListIndex extends Pick<CheckedDialable, 'inside'> {
+  /** Since when each member has been listed. */
+  readonly since: ReadonlyMap<NodeName, number | undefined>
+}
+
+// A cache makes a new snapshot after each change, and after a reload of the config.
+const indexes = new WeakMap<MembersSnapshot, ListIndex>()
+
 /** Makes the plan for a request. */
 export function planFor(request: PlanRequest, cache: TopologyCache, refresh: Refresh, parts: NodePlanParts): NodePlan {
   const { self, connected, ended, farewells, state } = request
   const { now, registration, isPolled = false, freezes = false } = parts
   const listed = memberNamed(cache.snapshot()?.members ?? [], self)
   const outside = hostOutside(listed ?? { node: self }, cache.config.hosts)
-  const topology = topologyFor(request, cache, outside !== undefined)
+  const index = indexOf(cache, parts)
+  const topology = { ...topologyFor(request, cache, outside !== undefined), inside: index.inside }
   const topologies = { [cache.topology]: topology }
   const made = planWithPeers(state, { self, now: now(), links: connected, outcomes: ended, farewells, topologies })
   const { plan } = made
   reportUnknownSources(plan, cache, refresh.unread)
 
   function fallback(): PlanFallback {
-    const peers = oldestFirst(made.peers(), cache, parts)
+    const peers = oldestFirst(made.peers(), index)
     const outlook = made.outlook()
     const hasRegistry = registration.leasesOf(cache) !== undefined
     return {
@@ -61,6 +72,17 @@ export function planFor(request: PlanRequest, cache: TopologyCache, refresh: Ref
   return { plan, fallback }
 }
 
+function indexOf(cache: TopologyCache, { dated }: NodePlanParts): ListIndex {
+  const snapshot = cache.snapshot()
+  if (snapshot === undefined) return { since: new Map() }
+  const index = indexes.get(snapshot) ?? {
+    inside: nodesInside(snapshot.members, cache.config.hosts),
+    since: new Map(snapshot.members.map(({ node }) => [node, dated({ node, status: 'up' }, cache).since])),
+  }
+  indexes.set(snapshot, index)
+  return index
+}
+
 function topologyFor({ self, isText }: PlanRequest, cache: TopologyCache, isOutside: boolean): PlanTopology {
   const { config, sources } = cache
   // Scripts and the Erlang client read the text, and older copies of the cron script put its names into Elixir code.
@@ -76,11 +98,8 @@ function topologyFor({ self, isText }: PlanRequest, cache: TopologyCache, isOuts
 }
 
 /** The oldest member is the most likely to be in the cluster, and nodes that start together all join that one. */
-function oldestFirst(nodes: readonly NodeName[], cache: TopologyCache, { dated }: NodePlanParts): NodeName[] {
-  return nodes
-    .map((node) => dated({ node, status: 'up' }, cache))
-    .sort((a, b) => (a.since ?? 0) - (b.since ?? 0))
-    .map(({ node }) => node)
+function oldestFirst(nodes: readonly NodeName[], { since }: ListIndex): NodeName[] {
+  return nodes.toSorted((a, b) => (since.get(a) ?? 0) - (since.get(b) ?? 0))
 }
 
 function delistedOf(nodes: readonly NodeName[], cache: TopologyCache): NodeName[] {

@@ -127,3 +127,8 @@ test('a name that Erlang cannot take is forgotten from an old state, with the re
   const skipped = made.events.find(({ type }) => type === 'members_skipped')
   assert.ok(skipped?.message.includes(`${odd} (not an Erlang node name`), skipped?.message)
 })
+
+test('an address is checked although the name of its node is known to be inside hosts', () => {
+  const rules = { hosts: ['10.0.0.0/8'], inside: new Set(['b@10.0.0.2']) }
+  assert.equal(isDialable('b@10.0.0.2', rules, { host: '203.0.113.9', port: 4370 }), false)
+})

@@ -149,6 +149,14 @@ describe('a plan', () => {
     assert.equal((await plan([B], { ended: [{ node: C, ok: false }] })).rest, `1800000 5000 ${C}`)
   })
 
+  it('checks each new member against hosts, and keeps the oldest first', async () => {
+    const { run, renew, plan } = setUp().instance({ hosts: ['h'] })
+    await run([A, C])
+    await renew(B)
+    await renew('b@elsewhere')
+    assert.equal((await plan([C, 'b@elsewhere'])).peers, `${C} ${B}`)
+  })
+
   it('names a delisted peer, and does not rest during its grace period', async () => {
     const { run } = setUp().instance()
     await run([A, B, C])
