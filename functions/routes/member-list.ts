@@ -8,7 +8,7 @@ import { KINDS, type MemberHealth } from './health-section.ts'
 
 type Row = MembersDocument['members'][number] & { readonly health: MemberHealth | undefined }
 
-// The page reloads every 5 s, so it must stay small. The search finds the other members.
+// The page keeps reloading, so it must stay small. The search finds the other members.
 const MAX_MEMBERS = 100
 const MAX_PEERS = 3
 

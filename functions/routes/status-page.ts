@@ -5,6 +5,7 @@ import type { HealthDocument, MembersDocument } from '../../core/api/documents.t
 import type { ExportedRoute } from '../api/app.ts'
 import { describeCount, type Html, html } from '../../runtime/page/html.ts'
 import { tokenForm, PAGE_HEADERS, renderPage } from '../../runtime/page/page.ts'
+import { REFRESH_MS } from '../../runtime/page/script.ts'
 import { searchField } from '../../runtime/page/search.ts'
 import { describeVerdict, drawHealth } from './health-section.ts'
 import { listMembers } from './member-list.ts'
@@ -30,20 +31,22 @@ export const statusPage: ExportedRoute = async (caches, { request, authorization
     return reply(response.status, form || describeProblem('rollcall', document))
   }
   let isDegraded = false
+  let objectRequests = 0
 
   async function describeTopology({ topology }: { topology: string }): Promise<Html> {
     const path = `/v1/topologies/${encodeURIComponent(topology)}`
+    const config = caches.find((cache) => cache.topology === topology)?.config
+    const registry = config?.sources.find(({ kind }) => kind === 'registry')
+    // A Worker forwards both calls below to the topology's Durable Object, and each is billed like a node's renewal.
+    if (registry?.options.store === 'durable-object') objectRequests += 2
     // Each may wait for the sources.
     const [members, judged] = await Promise.all([get(`${path}/members?times=true`), get(`${path}/health`)])
     const body = (await members.json()) as MembersDocument & { detail: string }
     if (!members.ok) return describeProblem(topology, body)
     const health = await readHealth(judged)
     isDegraded ||= health?.status === 'degraded'
-    const hasRegistry = caches.some(
-      (cache) => cache.topology === topology && cache.config.sources.some(({ kind }) => kind === 'registry'),
-    )
     const list =
-      hasRegistry && body.members.length === 0
+      registry !== undefined && body.members.length === 0
         ? describeStart(origin, `${path}/members`, authorization)
         : listMembers(body, health, search)
     const links = html`<p><a href="${path.slice(1)}/health">Health</a> and <a href="${path.slice(1)}/members">members</a> as JSON</p>`
@@ -52,7 +55,8 @@ export const statusPage: ExportedRoute = async (caches, { request, authorization
 
   const sections = await Promise.all(document.topologies.map(describeTopology))
   const content = html`<h1>Topologies</h1>${searchField('Search by name, status or meta', search)}${sections}`
-  return reply(200, content, isDegraded ? '✕ rollcall' : undefined)
+  const refreshMs = REFRESH_MS * Math.max(1, objectRequests)
+  return reply(200, content, isDegraded ? '✕ rollcall' : undefined, refreshMs)
 }
 
 /** Undefined if the request has failed, or if a program's own caller lacks the route. */
@@ -61,9 +65,14 @@ async function readHealth(response: Response): Promise<HealthDocument | undefine
   return document?.reasons && document
 }
 
-function reply(status: number, content: Html, title = 'rollcall'): Awaited<ReturnType<ExportedRoute>> {
+function reply(
+  status: number,
+  content: Html,
+  title = 'rollcall',
+  refreshMs?: number,
+): Awaited<ReturnType<ExportedRoute>> {
   const links = { 'HTTP API': 'openapi.json' }
-  return { status, headers: PAGE_HEADERS, body: renderPage({ title, content, links }) }
+  return { status, headers: PAGE_HEADERS, body: renderPage({ title, content, links, refreshMs }) }
 }
 
 function describeProblem(title: string, { detail }: { detail: string }): Html {

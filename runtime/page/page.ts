@@ -8,6 +8,8 @@ export interface PageContent {
   readonly content: Html
   /** The links at the end of the page, by their text. Relative ones also work behind a proxy that adds a path. */
   readonly links: Readonly<Record<string, string>>
+  /** The time between two refreshes, in ms. @default REFRESH_MS of script.ts */
+  readonly refreshMs?: number | undefined
 }
 
 // The page loads its style, its script, its icon and its updates from its own origin, and nothing else.
@@ -24,7 +26,7 @@ export const PAGE_HEADERS = {
 }
 
 /** Creates a status page. The files that it loads are in assets.ts. */
-export function renderPage({ title, content, links }: PageContent): string {
+export function renderPage({ title, content, links, refreshMs }: PageContent): string {
   const anchors = Object.entries(links).map(([text, path]) => html`<a href="${path}">${text}</a>`)
   return sourceOf(html`<!doctype html>
 <html lang="en">
@@ -35,7 +37,7 @@ export function renderPage({ title, content, links }: PageContent): string {
 <link rel="stylesheet" href="status.css">
 <script type="module" src="status.js"></script>
 <header><b>rollcall</b><span id="live" role="status"></span><button id="pause" hidden>Pause</button></header>
-<main>${content}</main>
+<main${refreshMs !== undefined && html` data-refresh-ms="${refreshMs}"`}>${content}</main>
 <footer>${anchors}</footer>
 </html>`)
 }

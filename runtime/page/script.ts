@@ -1,5 +1,8 @@
-/** The script of a status page. It refetches the page every 5 s while the tab is visible, and patches only what has changed. */
-export const SCRIPT = `const EVERY_MS = 5000
+/** The default time between two refreshes, in ms. A node renews about every 10.5 s, so a page costs less than one. */
+export const REFRESH_MS = 12_000
+
+/** The script of a status page. It refetches the page while the tab is visible, and patches only what has changed. */
+export const SCRIPT = `const EVERY_MS = ${REFRESH_MS}
 const TYPING_MS = 150
 const TIMEOUT_MS = 15000
 const [live, pause] = ['live', 'pause'].map((id) => document.getElementById(id))
@@ -8,6 +11,7 @@ const TOKEN_KEY = 'rollcall token ' + location.pathname
 let token = withStorage((storage) => storage.getItem(TOKEN_KEY)) ?? undefined
 let tokenHeader = 'Authorization'
 let timer
+let isOverdue = false
 let seenAt = new Date()
 let search = new URLSearchParams(location.search).get('q') ?? ''
 // The last page as received. An agent sends the next one as a diff: ranges of this one, and new text.
@@ -50,7 +54,17 @@ async function refresh() {
     show('No response since ' + seenAt.toLocaleTimeString(), 'bad')
   }
   pause.hidden = !mayRepeat
-  if (mayRepeat && !isPaused() && !document.hidden) timer = setTimeout(refresh, EVERY_MS)
+  if (mayRepeat && !isPaused()) schedule()
+}
+
+function schedule() {
+  timer = setTimeout(refreshIfVisible, Number(document.querySelector('main').dataset.refreshMs ?? EVERY_MS))
+}
+
+/** A hidden tab postpones its refresh until it is visible, so switching tabs adds no request. */
+function refreshIfVisible() {
+  isOverdue = document.hidden
+  if (!isOverdue) void refresh()
 }
 
 /** Uses the storage of this tab. If the browser's settings block that, the token lasts until the page is reloaded. */
@@ -122,8 +136,7 @@ pause.addEventListener('click', () => {
   else show('Paused at ' + seenAt.toLocaleTimeString())
 })
 document.addEventListener('visibilitychange', () => {
-  clearTimeout(timer)
-  if (!document.hidden && !pause.hidden && !isPaused()) void refresh()
+  if (isOverdue) refreshIfVisible()
 })
 document.addEventListener('click', ({ target }) => {
   const details = target.closest('summary')?.parentNode
@@ -145,7 +158,7 @@ adapt(document)
 if (document.getElementById('token') === null) {
   pause.hidden = false
   show('Live')
-  timer = setTimeout(refresh, EVERY_MS)
+  schedule()
 } else if (token !== undefined) {
   void refresh()
 }

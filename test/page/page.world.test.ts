@@ -87,8 +87,8 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
 
   const shows = (page: Page, part: string) =>
     page.waitForFunction(`document.querySelector("main").innerText.includes("${part}")`)
-  /** Makes the page refresh itself now, as when the reader comes back to it. */
-  const refresh = (page: Page) => page.evaluate('document.dispatchEvent(new Event("visibilitychange"))')
+  /** Makes the page refresh itself now, by Pause and Continue. The focus stays where it is. */
+  const refresh = (page: Page) => page.evaluate('document.getElementById("pause").click();'.repeat(2))
 
   async function checkScreens(page: Page): Promise<void> {
     for (const [theme, width] of [
@@ -217,6 +217,25 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     await shows(page, 'no member is connected')
     assert.equal(await page.evaluate('document.querySelector("details").open'), true)
     assert.match(await page.title(), /^✕ /)
+  })
+
+  it('refreshes at the interval that its server gives, and no sooner when the reader switches tabs', async (t) => {
+    const page = await open(t, 'about:blank')
+    await page.evaluateOnNewDocument(`
+      const timers = (window.timers = [])
+      window.setTimeout = (run, ms) => timers.push({ run, ms })
+      window.fetches = 0
+      window.fetch = () => new Promise(() => window.fetches++)
+      window.setHidden = (value) => {
+        Object.defineProperty(document, 'hidden', { value, configurable: true })
+        document.dispatchEvent(new Event('visibilitychange'))
+      }`)
+    await page.goto(await showAgent(viewOf({ count: 3 })))
+    assert.deepEqual(await page.evaluate('timers.map(({ ms }) => ms)'), [5_000])
+    assert.equal(await page.evaluate('setHidden(true); setHidden(false); fetches'), 0)
+    assert.equal(await page.evaluate('setHidden(true); timers[0].run(); fetches'), 0)
+    assert.equal(await page.evaluate('setHidden(false); fetches'), 1)
+    assert.equal(await page.evaluate('setHidden(true); setHidden(false); fetches'), 1)
   })
 
   it('says when the agent no longer responds, and continues when it does', async (t) => {

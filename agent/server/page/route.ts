@@ -19,6 +19,8 @@ type PageReader = 'admitted' | 'without-token' | 'wrong-token' | 'elsewhere'
 
 // A member that hangs must not delay the page. The script gets the page again soon, and the report is there then.
 const MESH_WAIT_MS = 1_000
+// Nobody bills the requests to an agent, so its page refreshes more often than a discovery function's.
+const REFRESH_MS = 5_000
 
 // Versions are random, so the agents of one process can share it.
 const history = createHistory()
@@ -67,7 +69,8 @@ function pageResponse(status: number, title: string, content: Html): AgentRespon
   const { 'Content-Type': type, ...headers } = PAGE_HEADERS
   const challenge = status === 401 && { 'WWW-Authenticate': 'Bearer realm="rollcall"' }
   const links = { Metrics: 'metrics', Readiness: 'readyz' }
-  return { status, type, headers: { ...headers, ...challenge }, body: renderPage({ title, content, links }) }
+  const body = renderPage({ title, content, links, refreshMs: REFRESH_MS })
+  return { status, type, headers: { ...headers, ...challenge }, body }
 }
 
 async function meshOf(survey: Survey): Promise<MeshReport | string> {
