@@ -12,7 +12,7 @@ import { createEdgeApp } from './edge-app.ts'
 
 /**
  * Prepares for a node's registration, if a topology has a registry. It reads one registry, which loads the AWS SDK and
- * connects, and writes nothing. A slow read continues during the next invocation, like any frozen lookup.
+ * connects, and stores no lease. A slow read continues during the next invocation, like any frozen lookup.
  */
 export async function warmUpRegistry(caches: readonly TopologyCache[]): Promise<void> {
   const [registry] = caches.flatMap(registriesOf)

@@ -2,23 +2,33 @@
 // with backoff on a conflict.
 import type {
   AttributeValue,
+  DeleteItemCommandInput,
   GetItemCommandInput,
   PutItemCommandInput,
   QueryCommandInput,
   TransactWriteItemsCommandInput,
 } from '@aws-sdk/client-dynamodb'
 import { RollcallError } from '../../core/common/error.ts'
-import { isClockDue, type Lease, type LeaseChange, type RegistryClock, startClock } from '../../core/api/lease.ts'
+import {
+  isClockDue,
+  isDeletable,
+  type Lease,
+  type LeaseChange,
+  type RegistryClock,
+  startClock,
+} from '../../core/api/lease.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { type AwsCall, type AwsConfig, createAwsService } from '../../sources/aws/service.ts'
 import { loadDynamodb } from '../../sources/optional/dynamodb.ts'
+import { createSweep } from './dynamodb-sweep.ts'
 import { BRIEF_ATTEMPTS, RETRY_FRACTION, withRetries } from './retry.ts'
 import { CLOCK, createRowReader, unavailable } from './row.ts'
-import { type OpenStore, STORE_TIMEOUT_MS } from './store.ts'
+import { type OpenStore, STORE_TIMEOUT_MS, type StoreOptions } from './store.ts'
 
 type Item = Record<string, AttributeValue>
 type Abort = { abortSignal: AbortSignal }
 type DynamodbClient = Awaited<ReturnType<typeof open>>
+type Call = <Output>(request: AwsCall<DynamodbClient, Output>, signal: AbortSignal) => Promise<Output>
 
 // The pause after throttling has outlasted the retries. DynamoDB grants its capacity per second.
 const THROTTLED_MS = 1_000
@@ -28,23 +38,20 @@ const KEEP_S = 3_600
 const CONFLICT = /^(ConditionalCheckFailed|TransactionCanceled|TransactionConflict|TransactionInProgress)Exception$/
 
 /**
- * Opens a store in a DynamoDB table, which any number of instances can share. The table has an item for each node and one for the
- * topology's clock. Each instance uses its own time. The store needs the permissions dynamodb:Query, dynamodb:GetItem and
- * dynamodb:PutItem on the table. `read` rejects with the same codes as the AWS sources, `change` with `store_unavailable`.
+ * Opens a store in a DynamoDB table, which any number of instances can share. The table has an item for each node and
+ * one for the topology's clock. Each instance uses its own time. The store needs the permissions dynamodb:Query,
+ * dynamodb:GetItem and dynamodb:PutItem on the table, and dynamodb:DeleteItem to delete former nodes. `read` rejects
+ * with the same codes as the AWS sources, `change` with `store_unavailable`.
  */
 export const openDynamodbStore: OpenStore = async (given) => {
   const { topology, options, context, timeoutMs = STORE_TIMEOUT_MS } = given
-  const { table: TableName = '', region, endpoint, ttl: ttlMs } = options
+  const { table: TableName = '', ttl: ttlMs } = options
   const { now } = context
   const reader = createRowReader(given)
-  const service = createAwsService({
-    variable: 'DYNAMODB',
-    env: process.env,
-    open,
-    throttledMs: THROTTLED_MS,
-  })
-  const call = <Output>(request: AwsCall<DynamodbClient, Output>, signal: AbortSignal) =>
-    service(request, { region, endpoint, timeout: timeoutMs }, { ...context, source: 'registry', signal })
+  const sweep = createSweep(given)
+  const call = createCall(given)
+  // A refusal discards the client and its credentials, so deletions have their own.
+  const callToDelete = createCall(given)
   const keyOf = (node: string) => ({ topology: { S: topology }, node: { S: node } })
 
   /** Reads the JSON value of an item. */
@@ -55,16 +62,12 @@ export const openDynamodbStore: OpenStore = async (given) => {
   }
 
   function putOf(node: string, value: Lease | RegistryClock, { text: before, expires }: PutOptions) {
-    const unchanged =
-      before === undefined
-        ? { ConditionExpression: 'attribute_not_exists(#value)' }
-        : { ConditionExpression: '#value = :before', ExpressionAttributeValues: { ':before': { S: before } } }
     const Item = {
       ...keyOf(node),
       value: { S: JSON.stringify(value) },
       ...(expires !== undefined && { expires: { N: String(expires) } }),
     }
-    return { TableName, Item, ExpressionAttributeNames: { '#value': 'value' }, ...unchanged }
+    return { TableName, Item, ...ifUnchanged(before) }
   }
 
   async function attempt(
@@ -88,13 +91,26 @@ export const openDynamodbStore: OpenStore = async (given) => {
     return change
   }
 
+  /** The condition keeps the lease of a node that has registered again since the read. */
+  async function remove(node: string, text: string | undefined): Promise<boolean> {
+    const input = { TableName, Key: keyOf(node), ...ifUnchanged(text) }
+    const send = (client: DynamodbClient, abort: Abort) => client.delete(input, abort)
+    try {
+      await withTimeout({ ms: timeoutMs }, (signal) => callToDelete({ operation: 'DeleteItem', send }, signal))
+      return true
+    } catch (error) {
+      if (isConflict(error)) return false
+      throw error
+    }
+  }
+
   function retrying<Result>(work: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
     return withRetries(work, { mayRetry, withinMs: timeoutMs * RETRY_FRACTION, signal })
   }
 
   return {
     async read(signal) {
-      const leases: Lease[] = []
+      const rows: { lease: Lease; remove: () => Promise<boolean> }[] = []
       let clock: RegistryClock | undefined
       let ExclusiveStartKey: Item | undefined
       do {
@@ -110,11 +126,17 @@ export const openDynamodbStore: OpenStore = async (given) => {
         for (const item of Items) {
           const [node = '', text] = [item['node']?.S, item['value']?.S]
           if (node === CLOCK) clock = reader.clock(text)
-          else leases.push(...[reader.lease(node, text) ?? []].flat())
+          const lease = node === CLOCK ? undefined : reader.lease(node, text)
+          if (lease !== undefined) rows.push({ lease, remove: () => remove(node, text) })
         }
         ExclusiveStartKey = LastEvaluatedKey
       } while (ExclusiveStartKey !== undefined)
-      return { clock: clock ?? startClock(now()), leases }
+      clock ??= startClock(now())
+      // Judge as of the last write: after a frozen read, or with a clock that is ahead, live leases look expired.
+      const at = { clock, now: Math.min(now(), clock.lastWriteAt), ttlMs }
+      const former = rows.filter((row) => isDeletable(row.lease, at))
+      await sweep(former.map((row) => row.remove))
+      return { clock, leases: rows.map((row) => row.lease) }
     },
 
     async change(node, decide) {
@@ -128,11 +150,27 @@ export const openDynamodbStore: OpenStore = async (given) => {
   }
 }
 
+function createCall({ options: { region, endpoint }, context, timeoutMs = STORE_TIMEOUT_MS }: StoreOptions): Call {
+  const service = createAwsService({ variable: 'DYNAMODB', env: process.env, open, throttledMs: THROTTLED_MS })
+  return (request, signal) =>
+    service(request, { region, endpoint, timeout: timeoutMs }, { ...context, source: 'registry', signal })
+}
+
+/** The condition that an item still has the text that was read, or is still missing. */
+function ifUnchanged(before: string | undefined): Partial<PutItemCommandInput> {
+  const condition =
+    before === undefined
+      ? { ConditionExpression: 'attribute_not_exists(#value)' }
+      : { ConditionExpression: '#value = :before', ExpressionAttributeValues: { ':before': { S: before } } }
+  return { ExpressionAttributeNames: { '#value': 'value' }, ...condition }
+}
+
 async function open(config: AwsConfig) {
   const sdk = await loadDynamodb()
   const client = new sdk.DynamoDBClient({ ...config })
   return {
     config: client.config,
+    delete: (input: DeleteItemCommandInput, abort: Abort) => client.send(new sdk.DeleteItemCommand(input), abort),
     get: (input: GetItemCommandInput, abort: Abort) => client.send(new sdk.GetItemCommand(input), abort),
     put: (input: PutItemCommandInput, abort: Abort) => client.send(new sdk.PutItemCommand(input), abort),
     query: (input: QueryCommandInput, abort: Abort) => client.send(new sdk.QueryCommand(input), abort),

@@ -7,5 +7,5 @@ export const TABLE = {
   sortKey: 'node',
   /** The TTL attribute: the time from which DynamoDB may delete an item, in seconds since the Unix epoch. */
   expiry: 'expires',
-  actions: ['dynamodb:GetItem', 'dynamodb:PutItem', 'dynamodb:Query'],
+  actions: ['dynamodb:DeleteItem', 'dynamodb:GetItem', 'dynamodb:PutItem', 'dynamodb:Query'],
 } as const

@@ -43,7 +43,7 @@ const CODES: readonly [code: ErrorCode, pattern: RegExp, advice: string][] = [
   [
     'forbidden',
     /^(UnauthorizedOperation|AccessDenied|OptInRequired)/,
-    'The IAM role needs ec2:DescribeInstances, servicediscovery:DiscoverInstances and DiscoverInstancesRevision, or dynamodb:Query, GetItem and PutItem.',
+    'The IAM role needs ec2:DescribeInstances, servicediscovery:DiscoverInstances and DiscoverInstancesRevision, or dynamodb:Query, GetItem, PutItem and DeleteItem.',
   ],
   ['no_service', /^(ServiceNotFound|NamespaceNotFound)/, 'Check namespace, service and region.'],
 ]

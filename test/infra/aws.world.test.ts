@@ -17,6 +17,7 @@ import { claim } from '../../core/api/lease.ts'
 import { nodeName } from '../../core/model/node-name.ts'
 import { openDynamodbStore } from '../../functions/stores/dynamodb.ts'
 import { serveLoopback } from '../support/loopback.ts'
+import { until } from '../support/until.ts'
 import { directoryWith } from '../cli/set-up.ts'
 
 const DIRECTORY = fileURLToPath(new URL('../../infra/aws/', import.meta.url))
@@ -213,11 +214,18 @@ test('the network of a controller needs the ids of both subnets and security gro
 describe('the table of a registry', () => {
   test('has the keys that the store writes, and allows its operations', async (t) => {
     const requests = []
+    const former = {
+      member: { node: 'old@h', status: 'up', id: '1' },
+      ttlMs: 30_000,
+      expiresAt: -60_000,
+      extendedMs: 0,
+    }
+    const Items = [{ node: { S: 'old@h' }, value: { S: JSON.stringify(former) } }]
     const respond = async (request, response) => {
       const [, target = ''] = /\.(\w+)$/.exec(String(request.headers['x-amz-target'])) ?? []
       requests.push({ target, body: await json(request) })
       response.writeHead(200, { 'content-type': 'application/x-amz-json-1.0' })
-      response.end(target === 'Query' ? '{"Items":[],"Count":0}' : '{}')
+      response.end(target === 'Query' ? JSON.stringify({ Items }) : '{}')
     }
     const { url } = await serveLoopback(t, (request, response) => void respond(request, response))
     process.env.AWS_ACCESS_KEY_ID = 'a'
@@ -230,6 +238,7 @@ describe('the table of a registry', () => {
       claim({ node, id: '1' }, current, { clock, now: 1_000, ttlMs: 30_000 }),
     )
     await store.read(new AbortController().signal)
+    await until('the deletion', () => requests.some(({ target }) => target === 'DeleteItem'))
     const puts = requests.flatMap(({ body: { Item, TransactItems = [] } }) => [
       ...(Item === undefined ? [] : [Item]),
       ...TransactItems.map(({ Put }) => Put.Item),

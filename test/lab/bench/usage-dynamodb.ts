@@ -8,6 +8,10 @@ type Item = Record<string, { S?: string; N?: string }>
 const [endpoint] = process.argv.slice(2)
 
 const OPERATIONS: Record<string, (input, output) => Partial<Usage>> = {
+  // The condition holds the value, and so gives the item's size.
+  DeleteItem: ({ Key, ExpressionAttributeValues }) => ({
+    writeUnits: unitsOf([{ ...Key, value: ExpressionAttributeValues[':before'] }], WRITE_UNIT_BYTES),
+  }),
   GetItem: (_, { Item = {} }) => ({ readUnits: unitsOf([Item], READ_UNIT_BYTES) }),
   PutItem: ({ Item }) => ({ writeUnits: unitsOf([Item], WRITE_UNIT_BYTES) }),
   Query: (_, { Items }) => ({ readUnits: unitsOf(Items, READ_UNIT_BYTES), lists: 1, listBytes: bytesOf(Items) }),
