@@ -2,6 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect, parseArgs } from 'node:util'
+import { clientDeployFigures } from './client-deploys.ts'
 import { clientJoinFigures } from './client-joins.ts'
 import { clientMeshFigures } from './client-mesh.ts'
 import { clientRestFigures } from './client-rest.ts'
@@ -36,12 +37,13 @@ const parts: Record<string, (place: Place) => Promise<readonly (Figure | Skipped
   'client-joins': clientJoinFigures,
   'client-rest': clientRestFigures,
   'client-mesh': clientMeshFigures,
+  'client-deploys': clientDeployFigures,
   start: startFigures,
   recovery: recoveryFigures,
   usage: usageFigures,
 }
 
-const CLIENT_PARTS = ['client-joins', 'client-rest', 'client-mesh']
+const CLIENT_PARTS = ['client-joins', 'client-rest', 'client-mesh', 'client-deploys']
 const GROUPS = new Map([
   ['client', CLIENT_PARTS],
   ['joins', ['controller-joins', ...CLIENT_PARTS]],
@@ -51,7 +53,7 @@ const USAGE = `usage: npm run bench -- [--json] [--check] [PART ...]
 
 Measures rollcall against floors that run beside it, and prints each figure with its aim. PART is one or more of
 ${Object.keys(parts).join(', ')}; all by default. --json prints one JSON document.
-client runs the three client-* parts, and joins adds controller-joins to them.
+client runs the client-* parts, and joins adds controller-joins to them.
 The variable ROUNDS sets the number of rounds in client-joins, client-mesh and recovery.
 SCENARIO limits recovery to the scenarios whose name contains it, and SETUP to such setups.
 CLUSTERS sets how many clusters recovery runs at once.

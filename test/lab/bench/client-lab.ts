@@ -43,12 +43,15 @@ export async function withServe<Result>(
 }
 
 /** Whether to skip a benchmark that calls {@link buildClients}: `false`, or the reason. */
-export function missingClients(): string | false {
-  return missingPrograms('erl') || missingClient(RELEASED)
+export function missingClients(version = RELEASED): string | false {
+  return missingPrograms('erl') || missingClient(version)
 }
 
 /** The flags with which `erl` boots a release that has the checkout's client, or the released one. */
-export async function buildClients({ root, directory }: Place): Promise<{ current: string[]; released: string[] }> {
+export async function buildClients(
+  { root, directory }: Place,
+  version = RELEASED,
+): Promise<{ current: string[]; released: string[] }> {
   async function build(sources: string): Promise<string[]> {
     const output = await mkdtemp(join(directory, 'client-'))
     const names = (await readdir(sources)).filter((name) => name.endsWith('.erl'))
@@ -57,6 +60,6 @@ export async function buildClients({ root, directory }: Place): Promise<{ curren
   }
   return {
     current: await build(join(root, 'clients/erlang/rollcall/src')),
-    released: await build(await sourcesOf(RELEASED)),
+    released: await build(await sourcesOf(version)),
   }
 }
