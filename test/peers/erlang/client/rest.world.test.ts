@@ -1,4 +1,4 @@
-// The requests of clients in a situation that does not change, and that a change still reaches them.
+// The requests of clients at rest and beside another node's change, and that a change still reaches them.
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { buildApp } from '../../../../functions/api/app.ts'
@@ -8,7 +8,9 @@ import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { defaultRelease as otp } from '../../../support/otp.ts'
 import { complete, createMemoryLog, createScripted, topologiesOf } from '../../../support/scripted.ts'
 import { until } from '../../../support/until.ts'
-import { labSuite, logOf, openLab, PATIENT, statusOf, untilDialsFail, untilStatus } from './client-lab.ts'
+import type { Peer } from '../erlang.ts'
+import { failedDials, labSuite, logOf, openLab, PATIENT, statusOf, untilDialsFail, untilStatus } from './client-lab.ts'
+import { loadChanged, missingClient } from './erlang-client.ts'
 
 // Three renewals outlast the polling interval, at which a node that does not rest would plan.
 const TTL = '12s'
@@ -18,14 +20,15 @@ const RENEWALS = 3
 async function setUp(t: TestContext, { ttl = TTL, hasLongPoll = true, hasRegistry = true } = {}) {
   const second = createScripted(complete())
   const requests: string[] = []
+  const calls: { method: string; node: string }[] = []
   const front = { refuse: (_method: string): Response | undefined => undefined }
   const sources = [...(hasRegistry ? [{ registry: { ttl } }] : []), { static: { nodes: [] } }]
   let store
   let app
 
-  function deploy(policy = {}): void {
+  function deploy(policy = {}, web = {}): void {
     app = buildApp({
-      topologies: topologiesOf({ web: { sources, policy } }),
+      topologies: topologiesOf({ web: { sources, policy, ...web } }),
       auth: 'none',
       loaders: { static: async () => second.source },
       stores: { memory: (given) => (store ??= openMemoryStore(given)) },
@@ -36,6 +39,8 @@ async function setUp(t: TestContext, { ttl = TTL, hasLongPoll = true, hasRegistr
 
   async function fetch(path: string, init: RequestInit): Promise<Response> {
     requests.push(init.method)
+    const node = init.method === 'POST' ? JSON.parse(Buffer.from(init.body)).self : /members\/([^?]+)/.exec(path)?.[1]
+    calls.push({ method: init.method, node: decodeURIComponent(node) })
     return front.refuse(init.method) ?? (await app.request(path, init))
   }
 
@@ -50,9 +55,29 @@ async function setUp(t: TestContext, { ttl = TTL, hasLongPoll = true, hasRegistr
     await until('only renewals', isResting, { intervalMs: 500, hint: () => requests.join() })
   }
 
+  /** Runs `work` while a node's renewals are held back, and returns the methods of its requests meanwhile. */
+  async function betweenRenewals(peer: Peer, work: () => Promise<unknown>): Promise<string[]> {
+    await peer.evaluate('sys:suspend(rollcall_lease, infinity)')
+    const before = calls.length
+    await work()
+    const own = calls.slice(before).filter(({ node }) => node === peer.node)
+    await peer.evaluate('sys:resume(rollcall_lease)')
+    return own.map(({ method }) => method)
+  }
+
+  /** Starts registered nodes, which the second source lists too, and waits until nothing is left to change. */
+  async function settled(numbers: readonly number[]): Promise<Peer[]> {
+    second.say(complete(...numbers.map(lab.name)))
+    const peers = await lab.cluster(numbers)
+    for (const peer of peers) await untilStatus(peer, 'sources', /"registry">> => <<"complete/)
+    await untilRest(peers.length)
+    return peers
+  }
+
   deploy()
+  const lab = await openLab(t, otp, { fetch })
   const health = async () => await (await app.request('/v1/topologies/web/health')).json()
-  return { lab: await openLab(t, otp, { fetch }), second, requests, front, deploy, untilRest, health }
+  return { lab, second, requests, front, deploy, untilRest, betweenRenewals, settled, health }
 }
 
 describe('a registered client', labSuite(otp), () => {
@@ -147,6 +172,93 @@ describe('a registered client', labSuite(otp), () => {
     await lab.start(two, PATIENT)
     assert.deepEqual([await statusOf(two, 'joined'), await two.evaluate('length(nodes())')], ['true', '1'])
     assert.doesNotMatch(await logOf(two), /WARNING/)
+  })
+})
+
+describe('between two renewals, a member', labSuite(otp), () => {
+  const untilPeers = (peer: Peer, count: number) =>
+    until(`${count} peers`, async () => (await peer.evaluate('length(nodes())')) === String(count))
+
+  for (const client of ['current', '0.5.0']) {
+    const options = { skip: missingClient(client) }
+    it(`sends no request for a crash loop, a stop or a kill, with ${client} clients beside it`, options, async (t) => {
+      const { lab, settled, betweenRenewals, untilRest } = await setUp(t)
+      const [one] = await settled([1, 2])
+      const [stopped, killed] = await Promise.all([3, 4].map((number) => lab.boot(number, { client })))
+      for (const peer of [stopped, killed]) await lab.start(peer, PATIENT)
+      await untilRest(4)
+      const requests = await betweenRenewals(one, async () => {
+        for (let round = 0; round < 2; round++) {
+          const failing = await lab.boot(5, { client })
+          await lab.start(failing, PATIENT)
+          await failing.evaluate('supervisor:terminate_child(kernel_sup, rollcall)')
+          await failing.kill()
+        }
+        await stopped.evaluate('timer:apply_after(100, init, stop, [])')
+        await untilPeers(one, 2)
+        assert.doesNotMatch(await statusOf(one, 'troubles'), RegExp(stopped.node))
+        await killed.kill()
+        await untilDialsFail(one, 2)
+        await lab.boot(4, { client: 'none' })
+        await untilPeers(one, 2)
+      })
+      assert.deepEqual(requests, [])
+    })
+  }
+
+  it('plans at once when it has lost all its peers', async (t) => {
+    const { settled, betweenRenewals } = await setUp(t)
+    const [one, two] = await settled([1, 2])
+    await betweenRenewals(one, async () => {
+      await two.kill()
+      await untilStatus(one, 'formed', 'false')
+    })
+  })
+
+  it('remembers a new member, and reconnects it when the function turns out to be down', async (t) => {
+    const { lab, front, settled, betweenRenewals } = await setUp(t)
+    const [one, two] = await settled([1, 2])
+    await two.evaluate('sys:suspend(rollcall_agent)')
+    await betweenRenewals(one, async () => {
+      const three = await lab.boot(3)
+      await lab.start(three, PATIENT)
+      front.refuse = () => new Response('Bad gateway.', { status: 502 })
+      await three.kill()
+      await untilPeers(one, 1)
+    })
+    await untilFullMesh([one, two, await lab.boot(3, { client: 'none' })])
+  })
+
+  it('does not redial a new node outside hosts', async (t) => {
+    const { lab, deploy, settled, betweenRenewals, requests } = await setUp(t)
+    deploy({}, { hosts: [1, 2].map((number) => lab.name(number).split('@')[1]) })
+    const [one] = await settled([1, 2])
+    await betweenRenewals(one, async () => {
+      const outsider = await lab.boot(3)
+      await lab.start(outsider, PATIENT)
+      await outsider.kill()
+      const before = requests.length
+      await until('two renewals', () => requests.slice(before).filter((method) => method === 'PUT').length >= 2)
+    })
+    assert.equal(await failedDials(one), 0)
+  })
+})
+
+describe('a removal that is not carried out', labSuite(otp), () => {
+  it('is tried again without plans', async (t) => {
+    const { lab, second, deploy, settled, untilRest } = await setUp(t)
+    deploy({ drain: '1s' })
+    const [one] = await settled([1])
+    await loadChanged(one, 'rollcall_leaving', ['EVICT_AGAIN, 60000', 'EVICT_AGAIN, 1000'])
+    const stubborn = await lab.boot(2, { client: 'none' })
+    await stubborn.evaluate('register(rollcall_agent, spawn(timer, sleep, [infinity]))')
+    second.say(complete(one.node, stubborn.node))
+    await untilFullMesh([one, stubborn])
+    second.say(complete(one.node, { node: stubborn.node, status: 'leaving' }))
+    await untilStatus(one, 'troubles', /Did not remove/)
+    await untilRest(1)
+    await stubborn.evaluate('unregister(rollcall_agent)')
+    await until('the eviction', async () => (await stubborn.evaluate('nodes()')) === '[]')
   })
 })
 
