@@ -13,6 +13,7 @@ import { mapUsage, MINUTE_MS, type Usage } from './usage-meter.ts'
 
 const AIMS = { restRequests: 6.2, faultRequests: 7, openPercent: 3, namedS: 30 }
 const DEPLOYS_PER_DAY = 10
+const DEPLOY_STEP_MS = 10_000
 const PRICED_SIZES = [3, 10, 100]
 
 const BILLS = {
@@ -77,9 +78,18 @@ function platformFigures(platform: keyof typeof BILLS, production: Production, l
       amountFigure(`${platform}: seconds until the health names ${name}`, ms / 1_000, AIMS.namedS),
     ),
     ...PRICED_SIZES.map((size) =>
-      amountFigure(`${platform}: dollars a month for ${size} nodes`, costOf(rest, size / NODES.length)),
+      amountFigure(`${platform}: dollars a month for ${size} nodes`, costOf(rest, scaleWithDeploys(size))),
     ),
   ]
+}
+
+/**
+ * How many times the measured cluster at rest a cluster of this size uses. From the start of a deploy until a minute
+ * after it, a plan follows each renewal (client-deploys.ts), so that time counts twice.
+ */
+function scaleWithDeploys(size: number): number {
+  const deployMinutes = DEPLOYS_PER_DAY * ((size * DEPLOY_STEP_MS) / MINUTE_MS + 1)
+  return (size / NODES.length) * (1 + deployMinutes / DAY_MINUTES)
 }
 
 function openFigure(situation: string, { openMs }: Usage): Figure {
