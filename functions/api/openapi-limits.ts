@@ -5,7 +5,7 @@ import { MIN_TTL_MS } from '../../core/api/lease.ts'
 import { MAX_DETAILED_MEMBERS } from '../../core/health/health.ts'
 import { MAX_DISCONNECT_REASONS, MAX_MISSING, MAX_TEXT_LENGTH } from '../../core/health/report.ts'
 import { LARGE_BYTES, MAX_BODY_BYTES } from '../http/json-body.ts'
-import { CALLER, MAX_WAITING, UNAUTHENTICATED } from '../http/rate-limit.ts'
+import { CALLER, MAX_WAITING, MAX_WAITING_BYTES, UNAUTHENTICATED } from '../http/rate-limit.ts'
 import { MAX_REGISTERED_BYTES } from '../registry/quota.ts'
 import { MAX_WAIT_MS } from './registry-app.ts'
 import { MAX_REGISTRATION_BYTES } from './registry-routes.ts'
@@ -16,7 +16,8 @@ export const LIMITS = {
     `Each token may send ${CALLER.perSecond} requests per second, in bursts of up to ${CALLER.burst}.`,
     `Callers without a valid token share ${UNAUTHENTICATED.perSecond} requests per second,`,
     `in bursts of up to ${UNAUTHENTICATED.burst}. With auth: none there is no rate limit.`,
-    `Bodies of more than ${LARGE_BYTES} bytes wait in a queue, which holds ${MAX_WAITING} requests per token.`,
+    `Bodies of more than ${LARGE_BYTES} bytes wait in a queue, which holds ${MAX_WAITING} requests per token,`,
+    `or more of up to ${MAX_WAITING_BYTES} bytes in total.`,
     'Beyond these limits the status is 429, with Retry-After. Each instance of the function counts on its own.',
   ),
   wait: paragraph(

@@ -53,7 +53,10 @@ const BODY = {
 }
 
 /** Reads the body and checks it. Throws `body_too_large`, `bad_body`, `bad_state` or `too_many_requests`. A large body waits in the fair queue. */
-export async function readPlanRequest(c: RequestContext, waitInQueue: () => Promise<void>): Promise<PlanRequest> {
+export async function readPlanRequest(
+  c: RequestContext,
+  waitInQueue: (bytes: number) => Promise<void>,
+): Promise<PlanRequest> {
   const request = c.req.raw
   const shortcuts = c.env?.shortcuts
   // These clients send gzip as JSON, which a Lambda function URL garbles each time. After `bad_state` they drop their

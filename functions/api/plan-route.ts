@@ -1,5 +1,4 @@
 // `POST plan`: takes a node's report, and responds with its plan.
-import type { AuthEntry } from '../../core/config/config.ts'
 import { withSentAt } from '../../core/health/report.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import type { DisconnectCounters } from '../health/disconnect-counter.ts'
@@ -7,6 +6,7 @@ import type { HealthMonitor } from '../health/monitor.ts'
 import { authorize } from '../http/auth.ts'
 import { PLAIN, planText } from '../http/plain-text.ts'
 import type { Reply } from '../http/problem.ts'
+import type { FairQueue } from '../http/rate-limit.ts'
 import { agesOf, type Authorized, NO_WAIT_HEADERS, ok, type RequestContext, UNCACHED } from './context.ts'
 import { type NodePlan, type NodePlanParts, planFor } from './node-plan.ts'
 import { refreshFor, type RefreshParts } from './plan-refresh.ts'
@@ -16,8 +16,7 @@ import { type PlanRequest, readPlanRequest } from './plan-request.ts'
 export interface PlanParts extends RefreshParts, NodePlanParts {
   readonly health: HealthMonitor
   readonly counters: DisconnectCounters | undefined
-  /** Waits for a token's turn to parse a large body. */
-  readonly enqueue: (caller: AuthEntry) => Promise<void>
+  readonly enqueue: FairQueue
 }
 
 const REPORTED = { status: 204, headers: { 'Preference-Applied': 'return=minimal' }, body: null }
@@ -28,7 +27,7 @@ export function createPlanRoute(parts: PlanParts): (c: RequestContext, authorize
 
   async function makePlan(c: RequestContext, { caller, cache }: Authorized): Promise<Reply> {
     const arrivedAt = now()
-    const request = await readPlanRequest(c, () => enqueue(caller))
+    const request = await readPlanRequest(c, (bytes) => enqueue(caller, bytes))
     authorize(caller, { verb: 'plan', node: request.self })
     const refresh = await refreshFor(c, request, cache, parts)
     const report = withSentAt(request.report, arrivedAt)

@@ -1,7 +1,6 @@
 // `PUT` and `DELETE` on a member: a node registers, renews its lease and deregisters. A change goes to the store first and then straight into
 // the cache, so the response and all open long polls see it without another query.
 import * as z from 'zod/mini'
-import type { AuthEntry } from '../../core/config/function-config.ts'
 import { memberSchema } from '../../core/model/member-schema.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import {
@@ -23,6 +22,7 @@ import { DEADLINE_MS, type WaitingRequest } from '../cache/deadline.ts'
 import { planRevisionOf } from '../cache/plan-revision.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import { problem, type Reply } from '../http/problem.ts'
+import type { FairQueue } from '../http/rate-limit.ts'
 import type { RegisteredNode, Registry, RegistryContext } from '../registry/registry.ts'
 import { lineOf, PLAIN, prefersText } from '../http/plain-text.ts'
 
@@ -31,8 +31,7 @@ export interface RegistryParts {
   /** The registries by topology. */
   registries: ReadonlyMap<string, Registry>
   context: Pick<RegistryContext['context'], 'now' | 'log'>
-  /** Waits for a token's turn to parse a large body. */
-  enqueue: (caller: AuthEntry) => Promise<void>
+  enqueue: FairQueue
   /** Queries the sources that are due. */
   refreshed: (c: RequestContext, cache: TopologyCache, request: WaitingRequest) => Promise<void> | undefined
   current: (cache: TopologyCache) => CurrentMembers
@@ -137,7 +136,7 @@ export function createRegistryRoutes(parts: RegistryParts) {
     register: (c: RequestContext, authorized: Authorized) =>
       change(c, authorized, async (node) => {
         const { caller, cache } = authorized
-        const waitInQueue = () => enqueue(caller)
+        const waitInQueue = (bytes: number) => enqueue(caller, bytes)
         const given = await readJsonBody(c.req.raw, { shortcuts: c.env?.shortcuts, waitInQueue, ...BODY })
         const report = readReport(given.report, { topology: cache.topology, node }, log)
         return async (registry) => {

@@ -23,7 +23,7 @@ export interface JsonBodyOptions<Parsed> {
   without?: { readonly key: string; readonly maxBytes: number }
   schema: z.ZodMiniType<Parsed>
   /** Awaited before a large body is parsed: see `createFairQueue`. @default no wait */
-  waitInQueue?: (() => Promise<void>) | undefined
+  waitInQueue?: ((bytes: number) => Promise<void>) | undefined
   /** @default none */
   shortcuts?: BodyShortcuts | undefined
   /** The error code for a body that cannot be decompressed. @default 'bad_body' */
@@ -60,7 +60,7 @@ export async function readJsonBody<Parsed>(request: Request, options: JsonBodyOp
     return refuse('the connection closed before its end')
   })
   if (bytes === undefined) throw tooLarge(without?.maxBytes ?? maxBytes)
-  if (bytes.byteLength > LARGE_BYTES) await waitInQueue?.()
+  if (bytes.byteLength > LARGE_BYTES) await waitInQueue?.(bytes.byteLength)
   const json = parseJson(UTF8.decode(bytes))
   if (without !== undefined && bytes.byteLength > without.maxBytes && !fitsWithout(json, without)) {
     throw tooLarge(without.maxBytes)

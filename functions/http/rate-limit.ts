@@ -21,8 +21,13 @@ export const CALLER: Rate = { burst: 10_000, perSecond: 5_000 }
  * high enough for a deployment with a wrong token, which must get 401 and not 429.
  */
 export const UNAUTHENTICATED: Rate = { burst: 1_000, perSecond: 100 }
-/** How many large requests of one token may be queued. */
+/** How many large requests of one token may be queued, whatever their size. */
 export const MAX_WAITING = 64
+/** More may be, up to this total size. The plans of a cluster of hundreds come in waves, and this many take seconds. */
+export const MAX_WAITING_BYTES = 24 * 1024 * 1024
+
+/** Waits for a token's turn to parse a large body. */
+export type FairQueue = (caller: AuthEntry, bytes: number) => Promise<void>
 
 /**
  * Adds a rate limit for each token to the token check. Each instance of the function counts on its own. Beyond the limit it throws
@@ -62,22 +67,24 @@ function createBucket({ burst, perSecond }: Rate, now: () => number): () => void
 }
 
 /**
- * Creates a fair queue for work that takes milliseconds of CPU time. The result resolves when the caller may proceed. Each caller gets one slot
- * per iteration of the event loop, so other callers wait for at most one of its requests. Throws `too_many_requests` if the caller already has
- * 64 requests queued.
+ * Creates a fair queue for work that takes milliseconds of CPU time. The result resolves when the caller may proceed.
+ * Each caller gets one slot per iteration of the event loop, so other callers wait for at most one of its requests.
+ * Throws `too_many_requests` if the caller's queue is full.
  */
-export function createFairQueue(): (caller: AuthEntry) => Promise<void> {
-  const queues = new Map<AuthEntry, { length: number; last: Promise<void> }>()
-  return async (caller) => {
-    const queue = queues.get(caller) ?? { length: 0, last: Promise.resolve() }
+export function createFairQueue(): FairQueue {
+  const queues = new Map<AuthEntry, { length: number; bytes: number; last: Promise<void> }>()
+  return async (caller, bytes) => {
+    const queue = queues.get(caller) ?? { length: 0, bytes: 0, last: Promise.resolve() }
     queues.set(caller, queue)
-    if (queue.length >= MAX_WAITING) {
-      throw problem('too_many_requests', `More than ${MAX_WAITING} large requests are queued for this token.`, 1_000)
+    if (queue.length >= MAX_WAITING && queue.bytes + bytes > MAX_WAITING_BYTES) {
+      throw problem('too_many_requests', `${queue.length} large requests are queued for this token.`, 1_000)
     }
     queue.length++
+    queue.bytes += bytes
     queue.last = queue.last.then(nextLoopIteration)
     await queue.last
     queue.length--
+    queue.bytes -= bytes
   }
 }
 

@@ -337,7 +337,7 @@ describe('a plan', () => {
       perRound.push(codes.filter((code) => code === 200).length - before)
     }
     await Promise.all(calls)
-    assert.equal(codes.filter((code) => code === 429).length, 70 - 64)
+    assert.equal(codes.filter((code) => code === 200).length, 70)
     assert.ok(Math.max(...perRound) <= 2, perRound.join(' '))
   })
 

@@ -194,15 +194,25 @@ describe('the rate limit', () => {
     })
   }
 
-  it('queues the documented number of large bodies, and lets smaller ones pass', async (t) => {
-    // The queue advances on a timer, so it stands still.
-    t.mock.timers.enable({ apis: ['setTimeout'] })
-    const { app } = setUp()
-    const bytes = stated(info, /more than (\d+) bytes/)
-    const statusOf = async (size: number) =>
-      (await Promise.race([plan(app, padded(PLAN, size)), setImmediate(undefined)]))?.status ?? 'queued'
-    for (let sent = 0; sent < stated(info, /holds (\d+)/); sent++) assert.equal(await statusOf(bytes + 1), 'queued')
-    assert.equal(await statusOf(bytes + 1), 429)
-    assert.equal(await statusOf(bytes), 200)
-  })
+  const small = stated(info, /more than (\d+) bytes/)
+  const total = stated(info, /(\d+) bytes in total/)
+  for (const [limit, bytes, count] of [
+    ['number', 500_000, stated(info, /holds (\d+)/)],
+    ['total size', small + 1, Math.floor(total / (small + 1))],
+  ]) {
+    it(`queues the documented ${limit} of large bodies, and lets smaller ones pass`, async (t) => {
+      // The queue advances on a timer, so it stands still.
+      t.mock.timers.enable({ apis: ['setTimeout'] })
+      const { app } = setUp()
+      const statusOf = async (size: number) =>
+        (await Promise.race([plan(app, padded(PLAN, size)), setImmediate(undefined)]))?.status ?? 'queued'
+      for (let sent = 0; sent < count; sent++) assert.equal(await statusOf(bytes), 'queued')
+      assert.equal(await statusOf(bytes), 429)
+      assert.equal(await statusOf(small), 200)
+
+      t.mock.timers.tick(1)
+      await setImmediate()
+      assert.equal(await statusOf(bytes), 'queued')
+    })
+  }
 })
