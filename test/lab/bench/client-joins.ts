@@ -20,7 +20,7 @@ import { startSlowProxy } from './slow-proxy.ts'
 const ROUNDS = Number(process.env.ROUNDS ?? 9)
 // A cluster that has just gained or lost a node is busy with that for a moment.
 const REST_MS = 500
-// By then every member has planned for the new node.
+// By then the new node has made its last plan. Most members make theirs later, which client-deploys.ts counts.
 const SETTLE_MS = 1_500
 
 interface Join {
