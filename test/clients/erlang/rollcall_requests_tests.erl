@@ -56,7 +56,8 @@ a_plan_says_when_the_next_is_due_test_() ->
 
 retry_after_delays_a_renewal_as_in_the_agent_test_() ->
     {ok, Table} = file:read_file("retry-after.txt"),
-    {match, Rows} = re:run(Table, "^(\\d+) +(\\S+) +(\\d+) +(\\d+)", [global, multiline, {capture, all_but_first, list}]),
+    Pattern = "^(\\d+) +(\\S+) +(\\d+) +(\\d+)",
+    {match, Rows} = re:run(Table, Pattern, [global, multiline, {capture, all_but_first, list}]),
     [
         ?_assertEqual(Honoured, rollcall_requests:renewal_retry_delay(0, RetryAfter, {Ttl, Remaining}))
      || [Ttl, Remaining, RetryAfter, Honoured] <- [lists:map(fun list_to_integer/1, Row) || Row <- Rows]
