@@ -26,7 +26,7 @@ const EXAMPLES = [
   ['for a new registered node on Lambda', { ...LAMBDA, hasRegistry: true, clock: 9_999 }, 5_000, REST],
   ['during a slow lookup', { ageMs: 5_001 }, 60_000, REST],
   ['during a slow lookup on Lambda', { ...LAMBDA, ageMs: 5_001 }, 5_000, undefined],
-]
+] as const
 
 for (const [situation, given, ...expected] of EXAMPLES) {
   it(`times the next request ${situation}`, () => {
