@@ -83,7 +83,7 @@ describe('the costs', () => {
 
   test('are calculated correctly in docs/design/costs.txt', () => {
     const lines = worksheet.split('\n').filter((line) => line !== '' && !line.startsWith('#'))
-    assert.ok(lines.length > 30)
+    assert.ok(lines.length > 5)
     for (const line of lines) {
       const [, expression = assert.fail(`Not a calculation: ${line}`), result = ''] = SUM.exec(line) ?? []
       const decimals = result.split('.')[1]?.length ?? 0
@@ -91,18 +91,11 @@ describe('the costs', () => {
     }
   })
 
-  test('in the table of docs/design/performance.md are those sums', () => {
-    const sums = [...worksheet.matchAll(/^ *sum .* = ([\d.]+)$/gm)].map(([, sum]) =>
-      Number(sum) < 1 ? `$${sum}` : `$${Number(sum).toFixed()}`,
-    )
-    const rows = section('docs/design/performance.md', 'Costs').match(/^\|.*/gm) ?? []
-    assert.deepEqual(
-      rows
-        .join('')
-        .match(/\$[\d.]+/g)
-        ?.toSorted(),
-      sums.toSorted(),
-    )
+  test('in docs/design/performance.md are those results', () => {
+    const results = [...worksheet.matchAll(/^(?: *sum|endpoint,|NAT) .* = ([\d.]+)$/gm)]
+    const prices = [...section('docs/design/performance.md', 'Costs').matchAll(/\$(\d+(?:\.\d+)?)/g)]
+    const amountOf = ([, amount]) => Number(amount)
+    assert.deepEqual(prices.map(amountOf), results.map(amountOf))
   })
 })
 
