@@ -6,7 +6,7 @@
 -module(rollcall_lease).
 -behaviour(gen_server).
 
--export([start_link/1, result/0, revision/0, duplicate/0, pause/0, renew_early/0, deregister/1]).
+-export([start_link/1, result/0, last_call/0, revision/0, duplicate/0, pause/0, renew_early/0, deregister/1]).
 -export([init/1, handle_call/3, handle_cast/2, handle_info/2]).
 
 %% With a longer lease than the default, renewals would tell of a change too late.
@@ -16,6 +16,7 @@
     id :: string(),
     grant = none :: none | {Ttl :: pos_integer(), ExpiresAt :: integer()},
     result = none :: none | ok | rollcall_http:error(),
+    sent_at = none :: none | integer(),
     revision = pending :: rollcall_watch:renewal(),
     duplicate = none :: none | {recent | lasting, PauseEndsAt :: integer()}
 }).
@@ -30,9 +31,14 @@ start_link(Config) ->
 %% The result of the last registration or renewal.
 -spec result() -> none | ok | rollcall_http:error().
 result() ->
+    element(2, last_call()).
+
+%% The same with the time of its request, which tells two equal failures apart.
+-spec last_call() -> {SentAt :: none | integer(), none | ok | rollcall_http:error()}.
+last_call() ->
     case rollcall_store:get(lease, none) of
-        none -> none;
-        #lease{result = Result} -> Result
+        none -> {none, none};
+        #lease{sent_at = SentAt, result = Result} -> {SentAt, Result}
     end.
 
 %% What the last renewal says about changes at the function.
@@ -115,7 +121,7 @@ renew(#state{config = #{http := Http, register := Options}, lease = Before} = St
             Error ->
                 {retry_delay(Http, Before#lease.grant), Before#lease{result = Error}}
         end,
-    rollcall_store:put(lease, Lease),
+    rollcall_store:put(lease, Lease#lease{sent_at = SentAt}),
     rollcall_client:notify(lease_changed),
     State#state{lease = Lease, timer = erlang:start_timer(Delay, self(), renew)}.
 

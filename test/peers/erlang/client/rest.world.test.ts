@@ -156,6 +156,8 @@ describe('a registered client', labSuite(otp), () => {
     const methods = new Set(['PUT', 'POST'])
     front.refuse = (method) => (methods.delete(method) ? new Response('Bad gateway.', { status: 502 }) : undefined)
     await until('both failures', () => methods.size === 0)
+    // As at its start, the client reads the same failure twice.
+    await one.evaluate('rollcall_client:notify(lease_changed)')
     await untilRest(1)
     assert.equal(await statusOf(one, 'troubles'), '#{}')
     assert.doesNotMatch(await logOf(one), /WARNING/)
