@@ -143,7 +143,8 @@ describe('real DNS servers', { skip: missingPrograms('named', 'nsupdate', 'dnsdi
       })
 
       test('the addresses of 300 SRV targets', async () => {
-        const { outcome, members } = await look(server(), { query: '_many._tcp.example.test', ...srv, host: 'ip' })
+        const options = { query: '_many._tcp.example.test', ...srv, host: 'ip', timeout: '30s' }
+        const { outcome, members } = await look(server(), options)
         assert.deepEqual(
           [outcome, members?.map(({ node }) => node)],
           ['complete', many.map((ip) => `app@${ip}`).sort()],
