@@ -45,8 +45,9 @@ export function reviewUnlinked(evaluation: Evaluation, before: State, context: P
   for (const node of nodes) {
     const stored = storedPeer(node, review)
     const peer = advancePeer(node, stored, skipsBackoff, review)
-    const hasDialFailed = stored.dialledAt !== undefined && peer.dialledAt === undefined && peer.attempt > 0
-    const reason = whyForget(node, hasDialFailed, evaluation)
+    const isDialling = peer.dialledAt !== undefined
+    const hasDialFailed = stored.dialledAt !== undefined && !isDialling && peer.attempt > 0
+    const reason = whyForget(node, { isDialling, hasDialFailed }, evaluation)
     if (reason === undefined) peers.set(node, peer)
     else emit('member_forgotten', `node forgotten: ${reason}`, node)
   }
@@ -112,13 +113,18 @@ function advancePeer(node: NodeName, peer: PeerState, skipsBackoff: boolean, rev
 }
 
 /** Returns why a node without a connection is not dialled again, or undefined if it is. */
-function whyForget(node: NodeName, hasDialFailed: boolean, evaluation: Evaluation): string | undefined {
+function whyForget(
+  node: NodeName,
+  { isDialling, hasDialFailed }: { isDialling: boolean; hasDialFailed: boolean },
+  evaluation: Evaluation,
+): string | undefined {
   const { statuses, state, policy, dialable } = evaluation
   const status = statuses.get(node)
   const hasExpired = forgetAtClock(node, evaluation) <= state.clock
   if (status?.kind === 'removed') return 'it was removed and is disconnected'
   if (status?.kind === 'leaving' && (!status.listed || hasExpired)) return 'it left'
-  if (status?.kind === 'absent') {
+  // A dial in flight may still succeed, and a forgotten node would then stay connected like a remote shell.
+  if (status?.kind === 'absent' && !isDialling) {
     if (hasDialFailed) return 'no source lists it, and a dial failed'
     if (status.missedMs >= graceOf(policy, status.periodMs)) return 'no source lists it, and it is not connected'
   }

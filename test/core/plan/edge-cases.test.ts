@@ -298,6 +298,33 @@ describe('forgetting', () => {
     assert.ok(!mesh.eventTypes().includes('member_forgotten'))
   })
 
+  function dialAtEndOfGrace() {
+    const mesh = formedMesh(4)
+    mesh.rounds(11, names(3))
+    mesh.links.delete('n4@h')
+    const next = (more = {}) => {
+      mesh.now += mesh.intervalMs
+      return mesh.decide({ dns: names(3) }, more)
+    }
+    mesh.decide({ dns: 'silent' })
+    assert.equal(next().connect[0]?.node, 'n4@h')
+    next()
+    assert.ok(!mesh.eventTypes().includes('member_forgotten'))
+    return { mesh, next }
+  }
+
+  test('a node is removed if its dial succeeds after the grace period', () => {
+    const { mesh, next } = dialAtEndOfGrace()
+    mesh.links.add('n4@h')
+    assert.deepEqual(next().disconnect, [{ node: 'n4@h', reason: 'absent' }])
+  })
+
+  test('a node is forgotten if its dial fails after the grace period', () => {
+    const { mesh, next } = dialAtEndOfGrace()
+    assert.deepEqual(next({ outcomes: [{ node: 'n4@h', ok: false }] }).connect, [])
+    assert.ok(mesh.eventTypes().includes('member_forgotten'))
+  })
+
   const forgotten = (mesh: ReturnType<typeof agent>) =>
     mesh.events.filter(({ type }) => type === 'member_forgotten').length
 
