@@ -38,6 +38,14 @@ function expose(node: MemberNode): void {
   })
 }
 
+// A member asks for the tick time on each new connection. If that call ends during a disconnect, OTP reconnects.
+async function disconnect(member: MemberNode, erl: Peer): Promise<void> {
+  await erl.evaluate('application:set_env(kernel, dist_auto_connect, never)')
+  member.disconnect(erl.node)
+  await until('the end of the link', async () => !(await erl.evaluate('nodes(hidden)')).includes(member.name))
+  await erl.evaluate('application:unset_env(kernel, dist_auto_connect)')
+}
+
 for (const otp of releases) {
   suite(`A member and OTP ${otp}`, { skip: missingReleases([otp]), timeout: 600_000 }, () => testMember(otp))
   const skip = missingReleases([otp], 'elixir')
@@ -70,8 +78,7 @@ function testMember(otp: string): void {
     assert.equal(await erl.evaluate(`net_adm:ping('${node.name}')`), 'pong')
     assert.equal(await erl.evaluate('{nodes(), nodes(hidden)}'), `{[],['${node.name}']}`)
     assert.deepEqual(node.nodes(), [erl.node])
-    node.disconnect(erl.node)
-    await until('the end of the link', async () => (await erl.evaluate('nodes(hidden)')) === '[]')
+    await disconnect(node, erl)
     assert.equal(await node.ping(erl.node), true)
     assert.equal(await erl.evaluate('nodes(hidden)'), `['${node.name}']`)
     assert.equal(await node.ping('nobody@127.0.0.1'), false)
@@ -181,8 +188,7 @@ function testMember(otp: string): void {
             assert.equal(await member.ping(erl.node), true, seen)
             assert.equal(await erl.evaluate(`net_adm:ping('${member.name}')`), 'pong', seen)
             assert.deepEqual(member.nodes(), [erl.node], seen)
-            member.disconnect(erl.node)
-            await until('the end of the link', async () => !(await erl.evaluate('nodes(hidden)')).includes(member.name))
+            await disconnect(member, erl)
           }
         } finally {
           await member.stop()
@@ -335,8 +341,7 @@ suite('A member and a real node over IPv6', { skip: missingPrograms('erl'), time
     try {
       assert.equal(await node.ping(erl.node), true)
       assert.equal(await erl.evaluate(`rpc:call('${node.name}', math, add, [1, 2])`), '3')
-      node.disconnect(erl.node)
-      await until('the end of the link', async () => (await erl.evaluate('nodes(hidden)')) === '[]')
+      await disconnect(node, erl)
       assert.equal(await erl.evaluate(`net_adm:ping('${node.name}')`), 'pong')
     } finally {
       await erl.kill()
@@ -353,8 +358,7 @@ suite('A member and a real node without epmd', { skip: missingPrograms('erl'), t
     const erl = await startErl({ name: 'erl@127.0.0.3', cookie, epmdPort: await freePort(), flags })
     try {
       assert.equal(await node.ping(erl.node), true)
-      node.disconnect(erl.node)
-      await until('the end of the link', async () => (await erl.evaluate('nodes(hidden)')) === '[]')
+      await disconnect(node, erl)
       assert.equal(await erl.evaluate(`net_adm:ping('${node.name}')`), 'pong')
     } finally {
       await erl.kill()
