@@ -1,10 +1,10 @@
-// `register: true` for Consul: the node is a service instance with a TTL check, renewed by the lease keeper of `../function/lease.ts`. To leave, it
-// enters maintenance mode, which others read as `leaving`, and deregisters a second later.
+// `register: true` for Consul: the node is a service instance with a TTL check, which the lease keeper renews. To
+// leave, it enters maintenance mode, which others read as `leaving`, and deregisters a second later.
 import type { ConsulOptions } from '../../../core/sources/consul.ts'
 import { CONSUL_TTL_MS, instanceId, registrationBody } from '../../../core/sources/consul-registration.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { type HttpResponse, refusal, send } from '../../../runtime/http/request.ts'
-import { createLeaseKeeper, type LeaseClient, type LeaseKeeper, ONCE } from '../function/lease.ts'
+import { createLeaseKeeper, type LeaseClient, type LeaseKeeper, ONCE } from '../../../clients/typescript/lease.ts'
 import type { SourceContext } from '../../../sources/source.ts'
 
 // The responses are empty.

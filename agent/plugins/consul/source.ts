@@ -20,7 +20,7 @@ import { jitter } from '../../../core/common/backoff.ts'
 import { createStream } from '../../../runtime/stream.ts'
 import { createRateLimiter, failureWaitMs } from '../../../sources/shared/rate-limit.ts'
 import { createConsulLease, tryRegistration } from './registration.ts'
-import { type LeaseKeeper, withPreflight } from '../function/lease.ts'
+import { type LeaseKeeper, withPreflight } from '../../../clients/typescript/lease.ts'
 
 // 10,000 instances with their checks have some 15 MB.
 const MAX_BYTES = 32 * 1024 * 1024

@@ -8,7 +8,7 @@ import { type HealthReport, isAtRest, REPORT_INTERVAL_MS } from '../../../core/h
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
-import type { LeaseKeeper } from './lease.ts'
+import type { LeaseKeeper } from '../../../clients/typescript/lease.ts'
 
 /** Sends the reports of one node to one topology. No call rejects. */
 export interface Reporter {

@@ -7,7 +7,7 @@ import { memberNamed, type Observation } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Client } from '../../../clients/typescript/client.ts'
 import type { SourceContext } from '../../../sources/source.ts'
-import { ONCE } from './lease.ts'
+import { ONCE } from '../../../clients/typescript/lease.ts'
 
 /** The context that an agent gives to the `function` source. */
 export interface IncarnationContext extends SourceContext {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { createAgent } from '../../../agent/agent.ts'
-import { createLeaseKeeper } from '../../../agent/plugins/function/lease.ts'
+import { createLeaseKeeper } from '../../../clients/typescript/lease.ts'
 import { AnyCodeError } from '../../../core/common/error.ts'
 import { configOf, createFakeLog, createFakeMesh } from '../../support/fakes.ts'
 import { createManualClock } from '../../support/manual-clock.ts'

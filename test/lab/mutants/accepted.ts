@@ -66,7 +66,7 @@ export const accepted: readonly Accepted[] = [
   },
   {
     wrong:
-      'agent/plugins/function/lease.ts createLeaseKeeper.noteFailure: const { code, message, retryAfterMs = [0 => 1] } = describeError(error)',
+      'clients/typescript/lease.ts createLeaseKeeper.noteFailure: const { code, message, retryAfterMs = [0 => 1] } = describeError(error)',
     why: 'equivalent: after a failure the node registers again a millisecond later',
   },
   {

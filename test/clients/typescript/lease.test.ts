@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { AnyCodeError } from '../../../../core/common/error.ts'
-import { createLeaseKeeper, limitRetryAfter } from '../../../../agent/plugins/function/lease.ts'
-import { createFakeLog } from '../../../support/fakes.ts'
-import { createManualClock } from '../../../support/manual-clock.ts'
+import { AnyCodeError } from '../../../core/common/error.ts'
+import { createLeaseKeeper, limitRetryAfter } from '../../../clients/typescript/lease.ts'
+import { createFakeLog } from '../../support/fakes.ts'
+import { createManualClock } from '../../support/manual-clock.ts'
 
 /** Keeps a lease for two minutes, and returns the times between its registrations. */
 async function keep(register: () => Promise<{ ttlMs: number }>, ttlMs = 30_000) {
@@ -66,7 +66,7 @@ test('a failed registration is repeated within 10 s, however long the lease is',
 })
 
 test('Retry-After delays a renewal as in the Erlang client', () => {
-  const table = readFileSync(new URL('../../../clients/erlang/retry-after.txt', import.meta.url), 'utf8')
+  const table = readFileSync(new URL('../erlang/retry-after.txt', import.meta.url), 'utf8')
   for (const row of table.match(/^\d.*/gm)) {
     const [ttlMs, remainingMs, retryAfterMs, honouredMs] = row.split(/ +/).map(Number)
     assert.equal(limitRetryAfter(retryAfterMs, { ttlMs, remainingMs }).waitMs, honouredMs, row)

@@ -2,17 +2,17 @@
 // the node, and is renewed after about a third of the TTL. Invariants: one request is in flight at a time; nothing is renewed after `leave`; and
 // nothing is renewed while another process holds the lease for the same node name, so that the two do not keep replacing each other.
 // A replaced node still sends its report, so that the function knows that both run.
-import type { Claim } from '../../../core/api/lease.ts'
-import { describeError } from '../../../core/common/error.ts'
-import { type Duplicate, DUPLICATE_ADVICE } from '../../../core/health/claimants.ts'
-import type { Notice } from '../../../core/model/notice.ts'
-import type { Member, Observation } from '../../../core/model/member.ts'
-import type { NodeName } from '../../../core/model/node-name.ts'
-import type { Listing, Registered, Registration } from '../../../clients/typescript/client.ts'
-import type { Log } from '../../../runtime/log.ts'
-import type { Clock } from '../../../runtime/clock.ts'
-import { backoffMs } from '../../../core/common/backoff.ts'
-import { emitEvent } from '../../../runtime/emit-event.ts'
+import type { Claim } from '../../core/api/lease.ts'
+import { describeError } from '../../core/common/error.ts'
+import { type Duplicate, DUPLICATE_ADVICE } from '../../core/health/claimants.ts'
+import type { Notice } from '../../core/model/notice.ts'
+import type { Member, Observation } from '../../core/model/member.ts'
+import type { NodeName } from '../../core/model/node-name.ts'
+import type { Listing, Registered, Registration } from './client.ts'
+import type { Log } from '../../runtime/log.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import { backoffMs } from '../../core/common/backoff.ts'
+import { emitEvent } from '../../runtime/emit-event.ts'
 
 /** The lease that a node holds with a function, under one id. */
 export interface LeaseKeeper {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { createLeaseKeeper } from '../../../../agent/plugins/function/lease.ts'
-import { RollcallError } from '../../../../core/common/error.ts'
-import { systemClock } from '../../../../runtime/clock.ts'
-import { createMemoryLog } from '../../../support/scripted.ts'
+import { createLeaseKeeper } from '../../../clients/typescript/lease.ts'
+import { RollcallError } from '../../../core/common/error.ts'
+import { systemClock } from '../../../runtime/clock.ts'
+import { createMemoryLog } from '../../support/scripted.ts'
 
 const self = 'app@127.0.1.1'
 
