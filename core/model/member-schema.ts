@@ -21,6 +21,19 @@ export const memberSchema = z.object({
   meta: z.optional(z.record(short, z.string().check(z.maxLength(1024)))),
 })
 
+// A function reads at most 4 KB of a registration. The other fields take up to 1 KB.
+const MAX_META_CHARACTERS = 3_000
+
+/** The schema of the metadata that a node registers about itself. */
+export const ownMetaSchema = z.record(z.string(), z.string(), { error: 'expected a map of strings' }).check(
+  z.refine((meta) => memberSchema.shape.meta.safeParse(meta).success, {
+    error: 'expected keys of at most 255 characters and values of at most 1024',
+  }),
+  z.refine((meta) => JSON.stringify(meta).length <= MAX_META_CHARACTERS, {
+    error: `expected at most ${MAX_META_CHARACTERS} characters in total`,
+  }),
+)
+
 /** The schemas of `reason`, `code` and `notices`: what a response reports besides its members. */
 export const remarksShape = {
   reason: z.optional(z.string()),

@@ -1,6 +1,6 @@
 // The options of the `function` source, which queries a deployed discovery function. core/api/documents.ts has the schemas of its responses.
 import * as z from 'zod/mini'
-import { memberSchema } from '../model/member-schema.ts'
+import { ownMetaSchema } from '../model/member-schema.ts'
 import { durationFrom } from '../schema/duration.ts'
 import { FROM_1S, needsHttps } from '../schema/editor-rules.ts'
 import { ruleError } from '../schema/errors.ts'
@@ -11,20 +11,9 @@ import type { SourceDescription } from './description.ts'
 /** Options of the `function` source after parsing; `timeout` in ms. */
 export type FunctionOptions = z.infer<typeof functionOptionsSchema>
 
-// A function reads at most 4 KB of a registration. The other fields take up to 1 KB.
-const MAX_META_CHARACTERS = 3_000
 const registrationSchema = z.strictObject({
   ttl: z.optional(durationFrom('1s')),
-  meta: z.optional(
-    z.record(z.string(), z.string(), { error: 'expected a map of strings' }).check(
-      z.refine((meta) => memberSchema.shape.meta.safeParse(meta).success, {
-        error: 'expected keys of at most 255 characters and values of at most 1024',
-      }),
-      z.refine((meta) => JSON.stringify(meta).length <= MAX_META_CHARACTERS, {
-        error: `expected at most ${MAX_META_CHARACTERS} characters in total`,
-      }),
-    ),
-  ),
+  meta: z.optional(ownMetaSchema),
 })
 
 /** The schema of the `function` source's options. */
