@@ -78,6 +78,8 @@ export interface Registration {
   /** Where others dial the node, if its name is not enough. */
   readonly address?: Member['address'] | undefined
   readonly meta?: Readonly<Record<string, string>> | undefined
+  /** The node keeps no connections to its peers. If no member does, the health needs no reports. @default false */
+  readonly connectionless?: boolean | undefined
   /** The node's connections, for the topology's health. */
   readonly report?: HealthReport | undefined
 }

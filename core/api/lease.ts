@@ -34,6 +34,8 @@ export interface Claim {
   readonly address?: Member['address'] | undefined
   readonly meta?: Member['meta'] | undefined
   readonly report?: HealthReport | undefined
+  /** The node keeps no connections to its peers, so it has nothing to report. */
+  readonly connectionless?: boolean | undefined
 }
 
 /** What a store keeps about one node, as plain JSON. */
@@ -52,6 +54,8 @@ export interface Lease {
   readonly left?: true
   /** The last report of this incarnation. It is not part of `member`, so it changes no list and no revision. */
   readonly report?: StoredReport | undefined
+  /** As in the last claim. Versions before 0.6.0 ignore it. */
+  readonly connectionless?: true | undefined
   /** Present while more than one id has recently registered under this name. Versions before 0.5.0 ignore it. */
   readonly claimants?: readonly Claimant[] | undefined
 }
@@ -131,6 +135,7 @@ function isRedundant(given: Claim, held: Lease, at: RegistryInstant): boolean {
   return (
     remainingMs(held, at) > (held.ttlMs * 3) / 4 &&
     JSON.stringify(held.member) === JSON.stringify(memberOf(given)) &&
+    Boolean(held.connectionless) === Boolean(given.connectionless) &&
     !addsReport(given, held, at.now) &&
     !held.claimants?.some(({ overlapSince }) => overlapSince !== undefined)
   )
@@ -141,13 +146,19 @@ function contentOf(
   given: Claim,
   held: Lease | undefined,
   { now, ttlMs }: { now: number; ttlMs: number },
-): Pick<Lease, 'member' | 'since' | 'by' | 'report'> {
-  const { id, by } = given
+): Pick<Lease, 'member' | 'since' | 'by' | 'report' | 'connectionless'> {
+  const { id, by, connectionless } = given
   const own = held?.member.id === id ? held : undefined
   const since = own === undefined ? now : own.since
   const earlier = own?.report && now - own.report.at <= ttlMs ? own.report : undefined
   const report = given.report === undefined ? own?.report : receiveReport(given.report, earlier, now)
-  return { member: memberOf(given), since, ...(by && { by }), ...(report && { report }) }
+  return {
+    member: memberOf(given),
+    since,
+    ...(by && { by }),
+    ...(report && { report }),
+    ...(connectionless && { connectionless }),
+  }
 }
 
 /** The ids that may be running under a lease's name, oldest first. */
@@ -212,7 +223,7 @@ function withoutDuplicate(id: string, current: Lease, now: number): Lease | unde
   // After a plain restart, the older ids have stopped.
   if (!isDuplicate && successor !== claimants.at(-1)) return undefined
   const member = { ...current.member, status: 'up' as const, id: successor.id }
-  return withClaimants({ ...current, member, since: now, report: undefined }, others)
+  return withClaimants({ ...current, member, since: now, report: undefined, connectionless: undefined }, others)
 }
 
 /**

@@ -2,7 +2,8 @@
 // connections are faults (gaps.ts), finds their causes (faults.ts), and puts those into words (reasons.ts).
 //
 // Invariant: `connected` needs a complete list of members, and from each of them a current report that has all its
-// peers and no hanging sync. Whatever else is not a fault is `unknown`.
+// peers and no hanging sync. Whatever else is not a fault is `unknown`. The reports are waived only if every member has
+// declared that it keeps no connections.
 import type { Duplicate } from './claimants.ts'
 import type { Member, Observation } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
@@ -50,6 +51,8 @@ export interface HealthInput {
   readonly hasRegistry?: boolean | undefined
   readonly reportOf: (node: NodeName) => KeptReport | undefined
   readonly duplicateOf?: ((node: NodeName) => Duplicate | undefined) | undefined
+  /** Whether a node has declared that it keeps no connections. */
+  readonly isConnectionless?: ((node: NodeName) => boolean) | undefined
   /** Whether the topology's mesh is partial. A sidecar has its own setting, which its report has. */
   readonly isPartial: boolean
   /** The topology's `hosts`, if it has any. */
@@ -122,7 +125,8 @@ export function deriveHealth(input: HealthInput): Health {
   const faulty = new Set(faultReasons.flatMap(({ nodes }) => nodes))
   const { reporters } = faults
   const placed = new Set(faults.sides.flat())
-  const unknown = findUnknown(names, { reporters, gaps, faulty, placed, outside, reportOf })
+  const areConnectionless = up.every(({ node }) => input.isConnectionless?.(node))
+  const unknown = findUnknown(names, { reporters, gaps, faulty, placed, outside, reportOf, areConnectionless })
   for (const node of recent) unknown.delete(node)
   const unlisted = findUnlisted(input.unlisted ?? [], { names, reporters: current, hasRegistry })
   const unexplained = new Map(unknown)
@@ -163,7 +167,9 @@ export function deriveHealth(input: HealthInput): Health {
     status: faultReasons.length > 0 ? 'degraded' : reasons.length > 0 ? 'unknown' : 'connected',
     message:
       reasons[0]?.message ??
-      [describeConnected(names.size, isPartial), ...remarks.map(({ message }) => message)].join(' '),
+      [describeConnected(names.size, { isPartial, areConnectionless }), ...remarks.map(({ message }) => message)].join(
+        ' ',
+      ),
     reasons,
     mesh: isPartial ? 'partial' : 'full',
     members: members.map(memberHealth),
@@ -205,11 +211,14 @@ interface Findings extends Pick<HealthInput, 'reportOf'> {
   /** The members on any side of a split, which explains the missing peers that they do not name. */
   readonly placed: ReadonlySet<NodeName>
   readonly outside: readonly OutsideNode[]
+  readonly areConnectionless: boolean
 }
 
 /** Finds the members that have no fault, and are not known to be connected either. */
 function findUnknown(names: ReadonlySet<NodeName>, findings: Findings): Map<NodeName, UnknownCode> {
-  const { reporters, gaps, faulty, placed, outside, reportOf } = findings
+  const { reporters, gaps, faulty, placed, outside, reportOf, areConnectionless } = findings
+  // A service outside `hosts` is registered, but no other service lists it.
+  if (areConnectionless) return new Map(outside.map(({ node }) => [node, 'no_report']))
   const unknown = new Map<NodeName, UnknownCode>()
   for (const { from, to } of gaps) {
     if (faulty.has(from) || faulty.has(to)) continue
@@ -249,8 +258,15 @@ function describeList(count: number, { outcome, partialReason, minPeers = 0 }: H
   return [{ code: 'too_few_members', message, nodes: [] }]
 }
 
-function describeConnected(count: number, isPartial: boolean): string {
+function describeConnected(
+  count: number,
+  { isPartial, areConnectionless }: { isPartial: boolean; areConnectionless: boolean },
+): string {
   if (count === 0) return 'No member is listed, and minPeers is 0.'
+  if (areConnectionless) {
+    const subject = count === 1 ? 'The only member is' : `All ${count} members are`
+    return `${subject} registered. Connections are not checked.`
+  }
   if (count === 1) return 'The only member is running.'
   return `All ${count} members are connected to ${isPartial ? 'their peers in a partial mesh' : 'each other'}.`
 }

@@ -56,6 +56,7 @@ export const registrationSchema = z.object({
   status: z.optional(z.enum(['up', 'leaving', 'replaced'])),
   address: memberSchema.shape.address,
   meta: memberSchema.shape.meta,
+  connectionless: z.optional(z.boolean()),
   /** It is validated separately, so that a bad one does not cost the node its lease. */
   report: z.optional(z.unknown()),
 })
@@ -66,7 +67,7 @@ export const registrationSchema = z.object({
  */
 export const MAX_REGISTRATION_BYTES = 4_096
 const BODY = {
-  shape: '{ id, ttlMs?, status?, address?, meta?, report? }',
+  shape: '{ id, ttlMs?, status?, address?, meta?, connectionless?, report? }',
   maxBytes: MAX_BODY_BYTES,
   without: { key: 'report', maxBytes: MAX_REGISTRATION_BYTES },
   schema: registrationSchema,

@@ -8,6 +8,7 @@ import { isLate } from '../../core/health/report.ts'
 export interface LeaseReports {
   readonly reportOf: (node: string) => KeptReport | undefined
   readonly duplicateOf: (node: string, now: number) => Duplicate | undefined
+  readonly isConnectionless: (node: string) => boolean
   written(lease: Lease): void
   /** Starts a read of the store. Call the result with the leases that it has returned. */
   reread(): (leases: readonly Lease[]) => void
@@ -30,6 +31,8 @@ export function createLeaseReports(intervalMs: () => number): LeaseReports {
       const lease = known.get(node)?.lease
       return lease?.claimants && duplicateOf(claimantsOf(lease, now))
     },
+
+    isConnectionless: (node) => known.get(node)?.lease.connectionless === true,
 
     written(lease) {
       const { node } = lease.member

@@ -36,6 +36,8 @@ export interface Registry {
   readonly reportOf: (node: string) => KeptReport | undefined
   /** Set if several running nodes have this name. */
   readonly duplicateOf: (node: string) => Duplicate | undefined
+  /** Whether a node has a lease, and has declared in it that it keeps no connections. */
+  readonly isConnectionless: (node: string) => boolean
   /**
    * Registers a node or renews its lease, for a token that may have `maxNodes` nodes here. Throws `left`, `registry_full` or
    * `store_unavailable`.
@@ -182,6 +184,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     leases: times,
     reportOf: reports.reportOf,
     duplicateOf: (node) => reports.duplicateOf(node, now()),
+    isConnectionless: (node) => times.has(node) && reports.isConnectionless(node),
     source: {
       options: registryOptionsSchema,
       async look(_options, { source, signal }) {

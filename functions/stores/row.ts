@@ -41,6 +41,7 @@ const leaseSchema = z.object({
   extendedMs: z.number(),
   left: z.optional(z.literal(true)),
   by: z.optional(z.string()),
+  connectionless: z.optional(z.literal(true)),
   // A report or a claimant that this version cannot read must not cost the node its lease.
   // oxlint-disable-next-line promise/valid-params -- zod's catch
   report: z.catch(z.optional(storedReportSchema), undefined),
