@@ -38,6 +38,8 @@ export const membersDocumentSchema = z.object({
   sources: z.array(
     z.object({
       source: z.string(),
+      /** Such as `registry`. Absent if it is the same as `source`. */
+      kind: z.optional(z.string()),
       outcome,
       ageMs: z.number(),
       holdsMs: z.optional(z.number()),

@@ -42,6 +42,8 @@ export type Compress = (text: string) => Compressed
 /** The state of one source in a snapshot. */
 export interface SourceEntry {
   readonly source: string
+  /** Set if the source has another name than its kind. */
+  readonly kind?: string | undefined
   readonly outcome: Observation['outcome']
   /** The time of the query for its last response, or of the failed query if there is no response. */
   readonly at: number

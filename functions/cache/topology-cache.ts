@@ -84,7 +84,7 @@ export function createTopologyCache(
     )
     return createSnapshot({
       topology,
-      sources: sources.map((source) => report(source, now(), config.intervalMs)),
+      sources: sources.map((source) => report(source, now(), config)),
       ...merged,
       hosts,
       at: Math.min(now(), ...known.map(({ at }) => at)),
@@ -156,10 +156,12 @@ function outsideDigestOf(members: readonly Member[], hosts: TopologyConfig['host
 /** The error of a source whose first query is still running. */
 export const NO_RESPONSE_YET = { code: 'no_answer_yet', message: 'The source has not responded yet.' }
 
-function report(source: CachedSource, time: number, intervalMs: number): SourceEntry {
+function report(source: CachedSource, time: number, { sources, intervalMs }: TopologyConfig): SourceEntry {
+  const kind = sources.find(({ id }) => id === source.id)?.kind
   const last = source.last()
   const entry = {
     source: source.id,
+    ...(kind !== source.id && { kind }),
     outcome: last?.outcome ?? 'failed',
     at: source.answer()?.at ?? last?.at ?? time,
   }
