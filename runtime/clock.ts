@@ -17,14 +17,22 @@ export interface Clock {
 /** The real clock. On Node, its timers keep the process alive until they end or are aborted. */
 export const systemClock: Clock = { now: Date.now, random: Math.random, sleep }
 
-async function sleep(ms: number, signal: AbortSignal): Promise<void> {
-  for (let left = ms; left > 0 && !signal.aborted; left -= MAX_TIMER_MS)
-    await pause(Math.min(left, MAX_TIMER_MS), signal)
+/** The real clock, with timers that keep no process alive. */
+export const backgroundClock: Clock = {
+  now: Date.now,
+  random: Math.random,
+  sleep: (ms, signal) => sleep(ms, signal, { unref: true }),
 }
 
-function pause(ms: number, signal: AbortSignal): Promise<void> {
+async function sleep(ms: number, signal: AbortSignal, { unref = false } = {}): Promise<void> {
+  for (let left = ms; left > 0 && !signal.aborted; left -= MAX_TIMER_MS)
+    await pause(Math.min(left, MAX_TIMER_MS), signal, unref)
+}
+
+function pause(ms: number, signal: AbortSignal, unref: boolean): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(end, ms)
+    if (unref) unrefTimer(timer)
     signal.addEventListener('abort', end)
     function end(): void {
       clearTimeout(timer)
@@ -32,6 +40,13 @@ function pause(ms: number, signal: AbortSignal): Promise<void> {
       resolve()
     }
   })
+}
+
+/** A timer is a number in browsers, in Workers, and in older versions of Deno. */
+function unrefTimer(timer: number | { unref?(): unknown }): void {
+  const { Deno } = globalThis as { Deno?: { unrefTimer?(id: number): void } }
+  if (typeof timer === 'number') Deno?.unrefTimer?.(timer)
+  else timer.unref?.()
 }
 
 /** Lets all other work that is ready run first. */

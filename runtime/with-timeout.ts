@@ -57,10 +57,12 @@ export function withDeadline<T>(
   { expected, ...limit }: DeadlineOptions,
 ): Promise<T> {
   return withTimeout(limit, (signal) => {
-    const { promise: aborted, reject } = Promise.withResolvers<never>()
-    const end = () => reject(errorOf(signal, { ...limit, expected }))
-    if (signal.aborted) end()
-    signal.addEventListener('abort', end)
+    // The client also runs on Node.js 20, which lacks `Promise.withResolvers`.
+    const aborted = new Promise<never>((_resolve, reject) => {
+      const end = () => reject(errorOf(signal, { ...limit, expected }))
+      if (signal.aborted) end()
+      signal.addEventListener('abort', end)
+    })
     // Start the work inside a promise: if it threw here, the rejection of `aborted` could stay unhandled.
     const done = (async () => await work(signal))()
     return Promise.race([aborted, done])

@@ -3,3 +3,6 @@ export { AnyCodeError as RollcallError, type ErrorCode } from '../../core/common
 export type { Member } from '../../core/model/member.ts'
 export type { Clock } from '../../runtime/clock.ts'
 export * from './client.ts'
+export { type Cluster, join } from './join.ts'
+export type { JoinOptions } from './join-options.ts'
+export type { Peer, PeerChange } from './peer-list.ts'

@@ -56,6 +56,8 @@ export interface LeaseKeeperOptions {
   id: () => string
   /** Returns the report to send with a renewal. */
   report?: () => Registration['report']
+  /** Whether the first renewal may come later than the others, which spreads a fleet's requests. @default true */
+  spreadsFirstRenewal?: boolean
 }
 
 /** The id for single lookups, as under cron. With a random id each would count as a restart of the node. */
@@ -105,6 +107,7 @@ export function createLeaseKeeper({
   log,
   id,
   report: takeReport,
+  spreadsFirstRenewal = true,
 }: LeaseKeeperOptions): LeaseKeeper {
   let grantedMs = ttlMs ?? TTL_MS
   let [failures, nextAt] = [0, 0]
@@ -137,7 +140,7 @@ export function createLeaseKeeper({
     const startedAt = clock.now()
     try {
       const registered = await client.register(registration, { signal, members: wanted })
-      latest = registeredAt === undefined ? LATEST_AT_FIRST : LATEST
+      latest = registeredAt === undefined && spreadsFirstRenewal ? LATEST_AT_FIRST : LATEST
       noteGrant(registered.ttlMs)
       noteDuplicate(registered.duplicate)
       expiresAt = startedAt + grantedMs

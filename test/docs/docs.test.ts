@@ -150,19 +150,16 @@ describe('the documents', () => {
     return { url, client, directory, page: await readFile(new URL('docs/guides/javascript.md', ROOT), 'utf8') }
   }
 
-  test('the example of a JavaScript service gets its peers, has an unknown health, and leaves', async (t) => {
+  test('the example of a JavaScript service gets its peers, and leaves', async (t) => {
     const { url, client, directory, page } = await serveRegistry(t)
     const file = join(directory, 'peers.mjs')
     await writeFile(file, blocks(page, 'js')[0].replace('rollcall/client', '../../../clients/typescript/index.ts'))
     t.mock.property(process, 'env', { ...process.env, ROLLCALL_URL: url, HOST: '10.0.0.9', PORT: '3000' })
-    const { peers, leave } = await import(pathToFileURL(file).href)
-    const { status, reasons } = await client.health()
-    await leave()
-    assert.deepEqual(peers, [{ host: '10.0.0.2', port: 3000 }])
-    assert.equal(status, 'unknown')
-    assert.ok(reasons.some(({ code }) => code === 'no_report'))
+    const { cluster } = await import(pathToFileURL(file).href)
+    await cluster.leave()
+    assert.deepEqual(cluster.peers, [{ name: 'app@10.0.0.2', address: { host: '10.0.0.2', port: 3000 }, meta: {} }])
     const listed = (await client.members()).members.map(({ node, status }) => `${node} ${status}`)
-    assert.deepEqual(listed, ['api-3000@10.0.0.9 leaving', 'app@10.0.0.2 up'])
+    assert.deepEqual(listed, ['app@10.0.0.2 up', 'service-3000@10.0.0.9 leaving'])
   })
 
   test('the example of a JavaScript node runs, is called, calls, and ends with SIGTERM', async (t) => {

@@ -78,6 +78,7 @@ export function checkBundles({ directory }: Pick<Installed, 'directory'>, bin: s
     ['createClient', 'rollcall'],
     ['createClient', 'rollcall/client'],
     ['createClient', 'rollcall/functions'],
+    ['join', 'rollcall/client'],
     ['plan', 'rollcall/core'],
     ['createApp', 'rollcall/functions'],
     ['createMinimalApp', 'rollcall/functions'],

@@ -13,6 +13,8 @@ export const CEILINGS = {
   plan: 16_200,
   createApp: 129_000,
   createMinimalApp: 73_800,
+  // This one is a limit of the design instead.
+  join: 20_000,
 }
 
 // Anything smaller has lost its code, and would pass any ceiling.

@@ -1,0 +1,77 @@
+// The options of `join`. They usually come from environment variables, so strings are trimmed, an empty one counts as
+// unset, and the port may be a string.
+import { RollcallError } from '../../core/common/error.ts'
+import { excerpt } from '../../core/common/excerpt.ts'
+import { ownMetaSchema, portNumber } from '../../core/model/member-schema.ts'
+import { canonicalHost, isErlangName, isNodeName } from '../../core/model/node-name.ts'
+import type { Log } from '../../runtime/log.ts'
+import type { CallerOptions } from './caller.ts'
+import type { ClientOptions } from './client.ts'
+import type { Peer, PeerChange } from './peer-list.ts'
+
+/** Which service joins, and through which discovery function. */
+export interface JoinOptions extends Pick<CallerOptions, 'token' | 'readToken' | 'fetch' | 'clock'> {
+  /** The base URL of the discovery function. Without it, the service runs alone. */
+  readonly url?: string | undefined
+  readonly topology: string
+  /** Where the other services reach this one. With a `url`, both fields are required. */
+  readonly address: { readonly host: string | undefined; readonly port: number | string | undefined }
+  /** A unique name. Without an `@`, the host is appended. @default `service-<port>@<host>` */
+  readonly name?: string | undefined
+  /** What the others should know about this service, such as its zone. */
+  readonly meta?: Readonly<Record<string, string>> | undefined
+  /** Called with the first peers just after `join` has resolved, and then on each change. Its errors are logged. */
+  readonly onChange?: ((peers: Peer[], change: PeerChange) => unknown) | undefined
+  /** A logger like pino. @default console.warn */
+  readonly log?: Log | undefined
+}
+
+// `fetch` refuses credentials, and a query would end up in the middle of the full URL.
+const BASE_URL = /^https?:\/\/[^/@?#]+(\/[^?#]*)?$/i
+const KNOWN_OPTION = /^(url|token|readToken|topology|address|name|meta|onChange|log|fetch|clock)$/
+
+/** The keys that are not options of `join`. */
+export function unknownOptionsOf(options: JoinOptions): string[] {
+  return Object.keys(options).filter((key) => !KNOWN_OPTION.test(key))
+}
+
+/** Returns the options of the client, or undefined without a `url`. Throws `config` if one can never work. */
+export function clientOptionsOf(options: JoinOptions): ClientOptions | undefined {
+  const url = trimmed(options.url)
+  if (url === '') return undefined
+  if (!BASE_URL.test(url) || !URL.canParse(url)) {
+    throw invalid('url', url, 'an http:// or https:// URL without credentials or query')
+  }
+  const topology = trimmed(options.topology)
+  if (topology === '') throw invalid('topology', options.topology, "a topology's name in the function's rollcall.yaml")
+  const token = trimmed(options.token)
+  if (typeof (options.token ?? '') !== 'string' || /[^ -~]/.test(token)) {
+    throw new RollcallError('config', 'Cannot join: token is not a line of printable ASCII. Pass only the token.')
+  }
+  return { url, topology, token: token || undefined, readToken: options.readToken, fetch: options.fetch }
+}
+
+/** Returns the service as its peers will see it. Throws `config` if an option can never work. */
+export function selfOf({ address, name: givenName, meta = {} }: JoinOptions): Peer {
+  const host = canonicalHost(trimmed(address?.host))
+  if (!isErlangName(`service@${host}`)) {
+    throw invalid('address.host', address?.host, 'the IP address or host name at which the others reach this service')
+  }
+  const port = Number(trimmed(address.port))
+  if (!portNumber.safeParse(port).success) throw invalid('address.port', address.port, 'an integer from 1 to 65535')
+  const chosen = trimmed(givenName) || `service-${port}`
+  const name = chosen.includes('@') ? chosen : `${chosen}@${host}`
+  if (!isNodeName(name)) throw invalid('name', name, 'at most 255 ASCII characters without a space, like api@10.0.0.5')
+  const { data, error } = ownMetaSchema.safeParse(meta)
+  if (error) throw invalid('meta', meta, 'a map of strings, with at most 1024 characters each and 3000 in total')
+  return { name, address: { host, port }, meta: data }
+}
+
+function trimmed(value: string | number | undefined): string {
+  return String(value ?? '').trim()
+}
+
+function invalid(option: string, value: unknown, expected: string): RollcallError {
+  const got = value === undefined ? 'not set' : excerpt(value)
+  return new RollcallError('config', `Cannot join: ${option} is ${got}. Pass ${expected}.`)
+}

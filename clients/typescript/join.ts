@@ -1,0 +1,161 @@
+// `join` keeps a JavaScript service registered, and its list of peers current. The lease keeper (lease.ts) decides when
+// to renew. Each renewal returns the members, so there is no other request and no long poll. peer-list.ts decides what
+// a response means for the list.
+import { AnyCodeError, describeError, RollcallError } from '../../core/common/error.ts'
+import { printable } from '../../core/common/excerpt.ts'
+import { describeOutsideHosts, findOutside } from '../../core/model/outside-hosts.ts'
+import { backgroundClock, systemClock } from '../../runtime/clock.ts'
+import type { Log } from '../../runtime/log.ts'
+import { withDeadline } from '../../runtime/with-timeout.ts'
+import { createClient, type Listing, type Registered, type Registration, type RequestOptions } from './client.ts'
+import { clientOptionsOf, type JoinOptions, selfOf, unknownOptionsOf } from './join-options.ts'
+import { createLeaseKeeper } from './lease.ts'
+import { nextPeers, type Peer, type PeerChange, peersMissingFrom, type TrackedPeer } from './peer-list.ts'
+
+/** A service's view of its cluster. */
+export interface Cluster {
+  /** The other services that are up, sorted by name. Each change replaces the array. */
+  readonly peers: readonly Peer[]
+  /** Why `peers` may be out of date: the last request, or a source of the discovery function, has failed. */
+  readonly error: RollcallError | undefined
+  /** Deregisters the service, and stops updating `peers`. Takes at most 2 s, and never rejects. */
+  readonly leave: () => Promise<void>
+}
+
+// The Erlang client delays a start for as long.
+const START_MS = 5_000
+// A timer may fire late, and `leave` promises 2 s.
+const LEAVE_MS = 1_900
+
+const CONSOLE_LOG: Log = { debug() {}, info: print, warn: print, error: print }
+
+/**
+ * Registers a service with a discovery function until it leaves. Resolves with its peers, or after 5 s without them,
+ * and keeps trying. Rejects only with `config`, for an option that can never work.
+ *
+ * @example
+ * const cluster = await join({ url, token, topology: 'web', address: { host: '10.0.0.5', port: 3000 } })
+ * cluster.peers // [{ name: 'service-3000@10.0.0.6', address: { host: '10.0.0.6', port: 3000 }, meta: {} }]
+ * await cluster.leave()
+ */
+export async function join(options: JoinOptions): Promise<Cluster> {
+  const { onChange, log = CONSOLE_LOG, clock = backgroundClock } = options
+  const clientOptions = clientOptionsOf(options)
+  if (clientOptions === undefined) {
+    log.warn({}, 'no url is set, so this service runs alone')
+    return { peers: [], error: undefined, leave: async () => {} }
+  }
+  const { name: self, address, meta } = selfOf(options)
+  for (const key of unknownOptionsOf(options)) log.warn({}, `join ignores the unknown option ${key}`)
+  // The lease keeper retries a renewal itself, but not the leave notice.
+  const client = createClient({ ...clientOptions, clock, retries: 0 })
+  const leaveClient = createClient({ ...clientOptions, clock })
+  const id = crypto.randomUUID()
+  const lease = createLeaseKeeper({
+    client: { register, leave: (own, rest) => leaveClient.leave(own, rest) },
+    source: 'function',
+    self,
+    id: () => id,
+    address: () => address,
+    meta,
+    ttlMs: undefined,
+    // Only a renewal shows the services that have started at the same time.
+    spreadsFirstRenewal: false,
+    clock,
+    log,
+  })
+  // While the caller awaits `join` or `leave`, the process must stay alive.
+  const foreground = options.clock ?? systemClock
+  const starting = new AbortController()
+  const running = new AbortController()
+  const started = foreground.sleep(START_MS, starting.signal)
+  // A handler may use the result of `join`, so it waits until the caller has that.
+  const returned = started.then(() => foreground.sleep(1, running.signal))
+  let tracked: TrackedPeer[] = []
+  let warnings: string[] = []
+  // The Retry-After of the last request, or 0, if that request has failed.
+  let retryAfterMs: number | undefined
+  let recoversAt = -Infinity
+  let leaving: Promise<void> | undefined
+  const cluster: { -readonly [Key in keyof Cluster]: Cluster[Key] } = {
+    peers: [],
+    error: new RollcallError('timeout', `${clientOptions.url} has not responded yet.`),
+    leave: () => (leaving ??= leave()),
+  }
+
+  async function register(own: Omit<Registration, 'status'>, { signal }: RequestOptions): Promise<Registered> {
+    try {
+      const registered = await client.register({ ...own, connectionless: true }, { signal, members: true })
+      // The list is absent if a proxy has dropped the Prefer header, or if the token may not read it.
+      receive(registered.listing ?? (await client.members({ signal })))
+      return registered
+    } catch (cause) {
+      signal?.throwIfAborted()
+      const { code, message, ...details } = describeError(cause)
+      cluster.error = new AnyCodeError(code, message, { cause, ...details })
+      retryAfterMs = details.retryAfterMs ?? 0
+      throw cause
+    }
+  }
+
+  function receive(listing: Listing): void {
+    const now = clock.now()
+    // The peers may have got the same Retry-After just before the outage ended.
+    if (retryAfterMs !== undefined) recoversAt = now + retryAfterMs
+    retryAfterMs = undefined
+    cluster.error = sourceErrorOf(listing)
+    const current = warningsOf(listing, cluster.error)
+    for (const warning of current) if (!warnings.includes(warning)) log.warn({}, warning)
+    warnings = current
+    const before = tracked
+    tracked = nextPeers(before, listing, { self, now, isRecovering: now <= recoversAt })
+    starting.abort()
+    const change = { added: peersMissingFrom(before, tracked), removed: peersMissingFrom(tracked, before) }
+    if (change.added.length + change.removed.length === 0) return
+    cluster.peers = tracked.map(({ peer }) => peer)
+    void notify([...cluster.peers], change)
+  }
+
+  async function notify(peers: Peer[], change: PeerChange): Promise<void> {
+    await returned
+    try {
+      if (!running.signal.aborted) await onChange?.(peers, change)
+    } catch (err) {
+      log.error({ err }, 'the onChange handler failed')
+    }
+  }
+
+  async function leave(): Promise<void> {
+    running.abort()
+    try {
+      const deadline = { ms: LEAVE_MS, clock: foreground, expected: 'the discovery function' }
+      await withDeadline((signal) => lease.leave(signal), deadline)
+    } catch (error) {
+      const { code, message } = describeError(error)
+      // In a deploy, the successor may already have registered under this name.
+      if (code !== 'replaced') log.warn({ code }, `cannot deregister, so the lease is left to expire: ${message}`)
+    }
+  }
+
+  void lease.keep(running.signal)
+  await started
+  return cluster
+}
+
+function sourceErrorOf({ sources }: Listing): RollcallError | undefined {
+  const { source, error } = sources.find((each) => each.error && each.error.code !== 'no_answer_yet') ?? {}
+  return error && new RollcallError('stale', `The discovery function's source ${source} is down: ${error.message}`)
+}
+
+function warningsOf({ members, hosts, warning }: Listing, error: Error | undefined): string[] {
+  const services = members.filter(({ status, address }) => status === 'up' && address !== undefined)
+  const outside = findOutside(services, hosts)
+  const all = [error?.message, warning, outside.length > 0 ? describeOutsideHosts(outside) : undefined]
+  return all.filter((each) => each !== undefined)
+}
+
+function print(fields: object, message: string): void {
+  const details = 'err' in fields ? [fields.err] : []
+  // oxlint-disable-next-line no-console -- a service without a logger must still learn why it has no peers
+  console.warn('rollcall:', printable(message), ...details)
+}

@@ -1,0 +1,359 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { join } from '../../../clients/typescript/index.ts'
+import { complete, createMemoryLog, failing } from '../../support/scripted.ts'
+import { OPTIONS, openServices } from './services.ts'
+
+const RENEWAL_MS = 12_000
+const STATIC = { static: { nodes: ['shop@10.0.0.9'] } }
+const OUTAGES = {
+  refuses: () => Promise.reject(new TypeError('fetch failed')),
+  hangs: () => new Promise(() => {}),
+  'sends rubbish': () => new Response('<html>'),
+  'asks for a pause': () => new Response('', { status: 429, headers: { 'Retry-After': '90' } }),
+}
+
+const messagesOf = ({ log }) => log.lines.map(({ message }) => message)
+const refusal = (status, code) => Response.json({ type: '', title: '', status, code, detail: 'No.' }, { status })
+
+function seeded() {
+  let state = 1
+  return () => (state = (state * 48_271) % 2_147_483_647) / 2_147_483_647
+}
+
+describe('the start of a service', () => {
+  it('resolves with the other services that have an address', async (t) => {
+    const world = openServices(t)
+    await world.client.register({ node: 'shop@10.0.0.9', id: '1' })
+    await world.start(1, { name: 'api', meta: { zone: 'a' } })
+    await world.start(2, { url: ` ${OPTIONS.url}/\r\n`, name: '', address: { host: '[FD00:0::1]\n', port: ' 2\r' } })
+    const { cluster, log } = await world.start(3)
+    assert.deepEqual(cluster.peers, [
+      { name: 'api@10.0.0.1', address: { host: '10.0.0.1', port: 1 }, meta: { zone: 'a' } },
+      { name: 'service-2@fd00::1', address: { host: 'fd00::1', port: 2 }, meta: {} },
+    ])
+    assert.deepEqual([cluster.error, log.lines], [undefined, []])
+  })
+
+  for (const url of [undefined, null, '', ' \n']) {
+    it(`runs alone with the url ${JSON.stringify(url)}, validates nothing else, and says so once`, async () => {
+      const log = createMemoryLog()
+      const cluster = await join({ url, log, address: { host: '0.0.0.0' }, token: 1 })
+      await cluster.leave()
+      assert.deepEqual([cluster.peers, cluster.error], [[], undefined])
+      assert.deepEqual(messagesOf({ log }), ['no url is set, so this service runs alone'])
+    })
+  }
+
+  it('rejects an option that can never work, and shows no secret', async () => {
+    const hosts = ['0.0.0.0', '::', '[::]', '224.0.0.1', '10.0.0.1:80', 'http://a', 'a b', '', undefined]
+    const wrong = [
+      ...hosts.map((host) => ['address.host', { address: { host, port: 1 } }]),
+      ...[0, 65_536, 1.5, Number.NaN, 'http', undefined].map((port) => [
+        'address.port',
+        { address: { host: 'a', port } },
+      ]),
+      ...['a.test', 'ftp://a', 'http://me:secret@a', 'http://a?secret', 'http://a:99999'].map((url) => [
+        'url',
+        { url },
+      ]),
+      ...['secret\nmore', 'secret…', () => 'secret'].map((token) => ['token', { token }]),
+      ...[{ a: 1 }, { a: 'x'.repeat(1_025) }, 'a'].map((meta) => ['meta', { meta }]),
+      ['address.host', { address: undefined }],
+      ['topology', { topology: undefined }],
+      ['name', { name: 'my api' }],
+    ]
+    for (const [option, change] of wrong) {
+      const message = new RegExp(`^Cannot join: ${option} is (?!.*secret).*\\. Pass `)
+      await assert.rejects(join({ ...OPTIONS, fetch: OUTAGES.refuses, ...change }), { code: 'config', message })
+    }
+  })
+
+  it('warns of an unknown option', async (t) => {
+    const service = await openServices(t).start(1, { node: 'api@10.0.0.1' })
+    assert.deepEqual(messagesOf(service), ['join ignores the unknown option node'])
+  })
+
+  for (const [fault, outage] of Object.entries(OUTAGES)) {
+    it(`resolves after 5 s if the function ${fault}, says why once, and keeps trying`, async (t) => {
+      const world = openServices(t)
+      world.outage = outage
+      const starts = Promise.all([world.start(1), world.start(2)])
+      await world.clock.advance(4_999)
+      assert.equal(await Promise.race([starts, Promise.resolve('waits')]), 'waits')
+      await world.clock.advance(1)
+      const [service] = await starts
+      assert.match(service.cluster.error.message, /function\.test/)
+      await world.clock.advance(60_000)
+      assert.deepEqual([service.ports(), service.log.lines.length], [[], 1])
+      world.outage = undefined
+      await world.clock.advance(60_000)
+      assert.deepEqual([service.ports(), service.cluster.error], [[2], undefined])
+    })
+  }
+
+  it('reports a wrong token, and takes a new one from readToken', async (t) => {
+    const world = openServices(t)
+    world.outage = (url, init) =>
+      init.headers.Authorization === 'Bearer good' ? world.fetch(url, init) : refusal(401, 'unauthenticated')
+    await world.start(1, { token: 'good\r\n' })
+    let token = 'revoked'
+    const [service] = await Promise.all([world.start(2, { readToken: async () => token }), world.clock.advance(5_000)])
+    assert.equal(service.cluster.error.code, 'unauthenticated')
+    token = 'good'
+    await world.clock.advance(RENEWAL_MS)
+    assert.deepEqual(service.ports(), [1])
+  })
+
+  it('reports a token that may not read the members', async (t) => {
+    const world = openServices(t)
+    world.outage = (url, init) =>
+      init.method === 'GET' ? refusal(403, 'verb_forbidden') : world.fetch(url, { ...init, headers: {} })
+    const [service] = await Promise.all([world.start(1), world.clock.advance(5_000)])
+    assert.equal(service.cluster.error.code, 'verb_forbidden')
+  })
+})
+
+describe('the peers of a service', () => {
+  it('show a start and a leave within one renewal, and a crash within a minute', async (t) => {
+    const world = openServices(t)
+    const first = await world.start(1)
+    const [leaving, killed] = [await world.start(2), await world.start(3)]
+    await world.clock.advance(RENEWAL_MS)
+    assert.deepEqual(first.ports(), [2, 3])
+    await leaving.cluster.leave()
+    killed.isCutOff = true
+    await world.clock.advance(RENEWAL_MS)
+    assert.deepEqual(first.ports(), [3])
+    await world.clock.advance(60_000 - RENEWAL_MS)
+    assert.deepEqual([first.ports(), first.log.lines, leaving.log.lines], [[], [], []])
+  })
+
+  it('cost at most 6 renewals a minute, and no other request', async (t) => {
+    const world = openServices(t, { random: () => 0 })
+    const service = await world.start(1)
+    await world.clock.advance(599_000)
+    assert.deepEqual(service.requests, Array(60).fill('PUT'))
+  })
+
+  for (const [fault, outage] of Object.entries(OUTAGES)) {
+    it(`stay through outages of any length in which the function ${fault}`, async (t) => {
+      const world = openServices(t, { random: seeded() })
+      const services = await world.startAll(1, 2, 3, 4, 5, 6)
+      for (const seconds of [5, 10, 11, 12, 13, 14, 15, 20, 30, 45, 110, 130]) {
+        world.outage = outage
+        await world.clock.advance(seconds * 1_000)
+        world.outage = undefined
+        await world.clock.advance(110_000)
+        const removed = services.flatMap((service) => service.removed)
+        assert.deepEqual(removed, [], `after ${seconds} s`)
+      }
+    })
+  }
+
+  it('stay if one lookup lacks them', async (t) => {
+    const world = openServices(t)
+    const [first, late] = await world.startAll(1, 2)
+    late.isCutOff = true
+    await world.clock.advance(32_000)
+    assert.equal((await world.client.members()).members.length, 1)
+    late.isCutOff = false
+    await world.clock.advance(60_000)
+    assert.deepEqual(first.removed, [])
+  })
+
+  it('stay while a restarted function has yet to hear from them', async (t) => {
+    const world = openServices(t)
+    const [first, late] = await world.startAll(1, 2)
+    world.restart()
+    late.isCutOff = true
+    await world.clock.advance(40_000)
+    assert.deepEqual(first.ports(), [2])
+  })
+
+  const edits = {
+    'is older than they are': (list) => ({ members: [], sources: [{ ...list.sources[0], ageMs: 120_000 }] }),
+    'cannot be read whole': ({ members }) => ({ members: [members[0], { node: 2 }] }),
+    'is partial, and has the leave notice of an earlier start': ({ members, sources }) => ({
+      members: [{ ...members[1], status: 'leaving', id: 'earlier' }],
+      sources: [{ ...sources[0], outcome: 'partial' }],
+    }),
+  }
+  for (const [fault, edit] of Object.entries(edits)) {
+    it(`stay if the list ${fault}`, async (t) => {
+      const world = openServices(t)
+      const [first] = await world.startAll(1, 2)
+      const list = await world.client.members()
+      world.outage = () => Response.json({ ...list, ...edit(list), ttlMs: 30_000 })
+      await world.clock.advance(60_000)
+      assert.deepEqual([first.ports(), first.cluster.error], [[2], undefined])
+    })
+  }
+
+  for (const name of ['registry', 'renamed']) {
+    const topology = { sources: [{ registry: { name } }, STATIC], policy: { stale: '1m' } }
+
+    it(`lose a dead one while another source fails, but keep those of that source (${name})`, async (t) => {
+      const world = openServices(t, { topology })
+      world.other.say(complete({ node: 'shop@10.0.0.9', status: 'up', address: { host: '10.0.0.9', port: 9 } }))
+      const [first, killed] = await world.startAll(1, 2, 3)
+      world.other.say(failing(new Error('no credentials')))
+      killed.isCutOff = true
+      await world.clock.advance(180_000)
+      assert.deepEqual([first.ports(), first.cluster.error.code], [[3, 9], 'stale'])
+      assert.deepEqual(messagesOf(first), ["The discovery function's source static is down: no credentials"])
+    })
+
+    it(`stay while the registry cannot be read, and another source responds (${name})`, async (t) => {
+      const world = openServices(t, { topology })
+      const [first] = await world.startAll(1, 2)
+      world.isStoreUnreadable = true
+      await world.clock.advance(180_000)
+      assert.deepEqual((await world.client.members()).members, [])
+      assert.deepEqual([first.ports(), first.cluster.error.code], [[2], 'stale'])
+    })
+  }
+
+  it('exclude an address outside hosts, and both sides say so once', async (t) => {
+    const world = openServices(t, { topology: { hosts: ['10.0.0.0/24'] } })
+    const outsider = await world.start(9, { name: 'api@10.0.0.1', address: { host: '203.0.113.9', port: 9 } })
+    const [first] = await world.startAll(1, 2)
+    assert.deepEqual(first.ports(), [2])
+    for (const each of [first, outsider]) assert.match(messagesOf(each).join('\n'), /^.* outside .*"203.0.113.9"$/)
+  })
+
+  it('keep a name that two services have, and both of those warn', async (t) => {
+    const world = openServices(t)
+    const [first, ...twins] = await world.startAll(1, 2, 2)
+    await world.clock.advance(60_000)
+    for (const { log } of twins) {
+      assert.ok(log.lines.some(({ level, fields }) => level === 'warn' && fields.code === 'duplicate_name'))
+    }
+    await twins[1].cluster.leave()
+    await world.clock.advance(60_000)
+    assert.deepEqual([first.ports(), first.removed], [[2], []])
+  })
+})
+
+describe('onChange', () => {
+  it('gets the list and who came and went, and can use the result of join from its first call', async (t) => {
+    const world = openServices(t)
+    await world.start(2, { name: 'api' }).then((old) => (old.isCutOff = true))
+    const calls = []
+    function onChange(peers, { added, removed }) {
+      calls.push([cluster.peers, peers, added, removed].map((list) => list.map(({ address }) => address.port)))
+    }
+    const { cluster } = await world.start(1, { onChange })
+    await world.start(3, { name: 'api' })
+    await world.clock.advance(60_000)
+    assert.deepEqual(calls, [
+      [[2], [2], [2], []],
+      [[3], [3], [3], [2]],
+    ])
+  })
+
+  const handlers = {
+    throws: [2, () => assert.fail('oops')],
+    rejects: [2, () => Promise.reject(new Error('oops'))],
+    'never settles': [0, OUTAGES.hangs],
+    'changes its arguments': [0, (peers) => Object.assign(peers[0], { circular: peers.splice(0) })],
+  }
+  for (const [fault, [errors, handler]] of Object.entries(handlers)) {
+    it(`harms nothing if it ${fault}`, async (t) => {
+      const world = openServices(t)
+      const onChange = t.mock.fn(handler)
+      await world.start(2)
+      const service = await world.start(1, { onChange })
+      await world.startAll(3)
+      assert.deepEqual([service.ports(), service.cluster.error, onChange.mock.callCount()], [[2, 3], undefined, 2])
+      assert.deepEqual(messagesOf(service), Array(errors).fill('the onChange handler failed'))
+    })
+  }
+})
+
+describe('leave', () => {
+  it('sends one notice, even while a renewal hangs, and stops every timer', async (t) => {
+    const world = openServices(t)
+    const { cluster, requests, log } = await world.start(1)
+    world.outage = OUTAGES.hangs
+    await world.clock.advance(RENEWAL_MS)
+    world.outage = undefined
+    await Promise.all([cluster.leave(), cluster.leave()])
+    assert.deepEqual([requests, world.clock.sleeping(), log.lines], [['PUT', 'PUT', 'DELETE'], 0, []])
+    assert.equal(cluster.error, undefined)
+  })
+
+  it('is silent if a successor has taken the name', async (t) => {
+    const world = openServices(t)
+    const old = await world.start(1)
+    await world.start(1)
+    await old.cluster.leave()
+    assert.deepEqual([old.log.lines, (await world.start(2)).ports()], [[], [1]])
+  })
+
+  for (const [fault, outage] of Object.entries(OUTAGES)) {
+    it(`resolves within 2 s if the function ${fault}, and says so`, async (t) => {
+      const world = openServices(t)
+      const service = await world.start(1)
+      world.outage = outage
+      const left = service.cluster.leave()
+      await world.clock.advance(1_999)
+      assert.equal(await Promise.race([left, Promise.resolve('waits')]), undefined)
+      assert.match(messagesOf(service).join('\n'), /^cannot deregister.*$/)
+    })
+  }
+})
+
+describe('the health of services', () => {
+  async function verdictOf({ client }) {
+    const { status, reasons } = await client.health()
+    return [status, ...reasons.map(({ code }) => code)]
+  }
+
+  it('is connected once the list is complete, and says that connections are not checked', async (t) => {
+    const world = openServices(t)
+    await world.start(1)
+    assert.deepEqual(await verdictOf(world), ['unknown', 'incomplete_list'])
+    const [second] = await world.startAll(2)
+    assert.deepEqual(await verdictOf(world), ['connected'])
+    assert.equal((await world.client.health()).message, 'All 2 members are registered. Connections are not checked.')
+    await second.cluster.leave()
+    assert.equal((await world.client.health()).message, 'The only member is registered. Connections are not checked.')
+    world.outage = OUTAGES.refuses
+    await world.clock.advance(20_000)
+    assert.deepEqual(await verdictOf(world), ['unknown', 'incomplete_list'])
+  })
+
+  it('needs reports from all while one member has not declared that it keeps no connections', async (t) => {
+    const world = openServices(t)
+    await world.startAll(1, 2)
+    const silent = { node: 'shop@10.0.0.9', id: '1' }
+    await world.client.register({ ...silent, connectionless: true })
+    assert.deepEqual(await verdictOf(world), ['connected'])
+    await world.client.register(silent)
+    assert.deepEqual(await verdictOf(world), ['unknown', 'no_report'])
+    assert.equal((await world.client.health()).reasons[0].nodes.length, 3)
+  })
+
+  it('is unknown if another source still lists a service whose lease has expired', async (t) => {
+    const world = openServices(t, { topology: { sources: [{ registry: {} }, STATIC] } })
+    world.other.say(complete('service-2@10.0.0.1'))
+    const [, killed] = await world.startAll(1, 2)
+    killed.isCutOff = true
+    await world.clock.advance(35_000)
+    assert.deepEqual(await verdictOf(world), ['unknown', 'no_report'])
+  })
+
+  for (const [verdict, topology, ports] of [
+    [['unknown', 'too_few_members'], { policy: { minPeers: 2 } }, [1, 2]],
+    [['unknown', 'outside_hosts'], { hosts: ['192.168.0.0/16'] }, [1, 2]],
+    [['degraded', 'duplicate_name'], {}, [1, 1]],
+  ]) {
+    it(`still reports ${verdict[1]}`, async (t) => {
+      const world = openServices(t, { topology })
+      await world.startAll(...ports)
+      await world.clock.advance(60_000)
+      assert.deepEqual(await verdictOf(world), verdict)
+    })
+  }
+})
