@@ -7,6 +7,7 @@ import { clientSteps } from './client-steps.ts'
 import { hasPrivateHosts, topologiesOf, topologiesWithRegistry } from './function-config.ts'
 import type { HostOutput } from './function-directory.ts'
 import { findOrigin, type FunctionContext } from './function-origin.ts'
+import { isJavaScriptProject, javascriptSteps, START_SERVICES } from './javascript-steps.ts'
 import { lambdaFiles } from './lambda.ts'
 import type { InitOutput } from './output.ts'
 import { readProject } from './project/project.ts'
@@ -48,14 +49,17 @@ export async function generateFunctionFiles(host: FunctionHost, context: Functio
   const client = isEnvironment
     ? undefined
     : clientSteps({ directory, served, project, release: readRelease(files, project) })
+  const isJavaScript = isJavaScriptProject(files)
+  const tarball = installation.archive.file
+  const app = client && isJavaScript ? javascriptSteps({ directory, tarball, served, files }) : client
   const steps = numberSteps([
     tokens,
-    ...(client?.steps ?? []),
+    ...(app?.steps ?? []),
     section('Deploy the function:', next),
-    START,
+    isJavaScript ? START_SERVICES : START,
     section(`Check the cluster, in ${directory}:`, ['npx rollcall status --url "$ROLLCALL_URL"']),
   ])
-  const remarks = [...(client?.remarks ?? []), `The pages named here are in ${directory}/node_modules/rollcall.`]
+  const remarks = [...(app?.remarks ?? []), `The pages named here are in ${directory}/node_modules/rollcall.`]
   return {
     ...generated,
     files: { ...generated.files, ...client?.files },

@@ -14,6 +14,7 @@ import { translate } from './strategies/translate.ts'
 import type { InitOutput, ProjectInitOutput } from './output.ts'
 import { composeFiles } from './compose.ts'
 import { flyFiles } from './fly.ts'
+import { isJavaScriptProject } from './javascript-steps.ts'
 import { kubernetesFiles, usesKubernetes } from './kubernetes.ts'
 import { localFiles } from './local-nodes.ts'
 import { basenameNotes, cookieNotes } from './node-notes.ts'
@@ -60,6 +61,8 @@ const SIGNS: readonly (readonly [name: string, directory: string, file: RegExp])
 
 const UNKNOWN_LANGUAGE =
   'init found no mix.exs, gleam.toml or rebar.config here, so it does not know the language, or how the nodes start.'
+const FOR_JAVASCRIPT =
+  'These files are for Erlang nodes. For a JavaScript service, delete them and run rollcall init worker: docs/guides/javascript.md.'
 
 /** Generates the files for a project. Without `platform`, it is detected. */
 export async function generateInitFiles(platform: InitPlatform | undefined, given: InitContext): Promise<InitOutput> {
@@ -73,6 +76,7 @@ export async function generateInitFiles(platform: InitPlatform | undefined, give
       ...clusteringNotes(project.clusterings, used),
       ...skippedNotes(files),
       ...first.notes,
+      ...(isJavaScriptProject(files) ? [FOR_JAVASCRIPT] : []),
     ],
   }
 }

@@ -25,6 +25,7 @@ import { shellWord } from '../../shared/shell-word.ts'
 import { numberSteps, type Step } from '../../shared/steps.ts'
 import { findExistingName, nameDeployment } from '../deployment-name.ts'
 import { mainDirectory } from '../function-directory.ts'
+import { installStep, isJavaScriptProject } from '../javascript-steps.ts'
 import type { PackageArchive } from '../package-archive.ts'
 import { openProject } from '../project/project-files.ts'
 import { section } from '../report.ts'
@@ -76,7 +77,7 @@ export async function upgradeProjects(host: FunctionHost, { flag, pack }: Upgrad
     'The name, the config and the tokens are unchanged.',
     // In the project itself, `npx rollcall` is the version that it has.
     ...(projects.every(({ dependency }) => dependency === `file:${file}`) ? [newerTarballAdvice(host)] : []),
-    ...numberSteps([...edits.flat(), deployStep(projects), ...projects.map(clientStep)]),
+    ...numberSteps([...edits.flat(), deployStep(projects), ...projects.map((project) => clientStep(project, file))]),
     '',
     `After npm install, ${join(projects[0]?.directory ?? '', 'node_modules/rollcall/CHANGELOG.md')} says what else has changed.`,
     ...section('Warnings:', warnings.flat()),
@@ -206,9 +207,12 @@ function deployStep(projects: readonly InstalledProject[]): Step {
   return section('Deploy, with the same options as before:', commands)
 }
 
-function clientStep({ directory, client }: InstalledProject): Step {
+function clientStep({ directory, client }: InstalledProject, tarball: string): Step {
   const path = join(directory, 'client')
   if (client === 'none') return []
+  const files = openProject('.')
+  // The function's own directory has a package.json too.
+  if (directory !== '.' && isJavaScriptProject(files)) return installStep({ directory, tarball, files })
   if (client === 'replace') return [`Build your app with the new ${path}, and restart its nodes one at a time.`]
   return [
     `If your app has the Erlang client, make ${path} its dependency, and copy that in your Dockerfile: clients/erlang/README.md.`,

@@ -6,8 +6,9 @@ import { parse } from 'yaml'
 import { generateFunctionFiles } from '../../../cli/init/function.ts'
 import { PRIVATE_HOSTS } from '../../../core/config/registry-warnings.ts'
 import { blocks, readDocument } from '../../support/documents.ts'
+import { linesBelow } from '../../support/printed-steps.ts'
 import { directoryWith } from '../set-up.ts'
-import { ARCHIVE, PHOENIX } from './projects.ts'
+import { ARCHIVE, init as initAgent, PHOENIX } from './projects.ts'
 
 const MIX = { 'mix.exs': 'def project, do: [app: :my_shop]' }
 const DNS = 'dns: { query: nodes.example.com }'
@@ -217,5 +218,47 @@ describe("the client's lines", () => {
   it('put no text into a script that a shell would evaluate', async (t) => {
     const { output } = await init(t, MIX, { sources: ['dns: { query: a.test, basename: "a$(id)" }'] })
     assert.doesNotMatch(output, /RELEASE_NODE/)
+  })
+})
+
+describe('init beside a package.json', () => {
+  const SERVICE = { ...REGISTRY, 'package.json': '{ "name": "shop" }' }
+
+  for (const host of ['worker', 'lambda']) {
+    it(`prints the lines of the JavaScript guide, and writes the same files, for ${host}`, async (t) => {
+      const { output, files } = await init(t, SERVICE, { host })
+      const [guide] = blocks(await readDocument('docs/guides/javascript.md'), 'js')
+      assert.deepEqual(linesBelow(output, 'In your service'), guide.trim().split(/\n */))
+      assert.doesNotMatch(output, /mix\.exs|RELEASE_|4369|Elixir|needs a registry/)
+      const without = await init(t, REGISTRY, { host })
+      const withoutTokens = (all) => JSON.stringify(all).replaceAll(/sha256: \S+/g, '')
+      assert.equal(withoutTokens(files), withoutTokens(without.files))
+    })
+  }
+
+  it("prints the command of the project's package manager", async (t) => {
+    const commands = { 'package-lock.json': 'npm', 'pnpm-lock.yaml': 'pnpm', 'yarn.lock': 'yarn', 'bun.lock': 'bun' }
+    for (const [lock, command] of Object.entries(commands)) {
+      const { output } = await init(t, { ...SERVICE, [lock]: '' })
+      assert.equal(linesBelow(output, 'Install rollcall')[1].split(' ')[0], command)
+    }
+  })
+
+  it('joins the topology with a registry, and says if there is none', async (t) => {
+    const topologies = { beam: { sources: [{ static: { nodes: ['a@b'] } }] }, api: { sources: [{ registry: {} }] } }
+    assert.match(
+      (await init(t, { ...SERVICE, 'rollcall.yaml': JSON.stringify({ topologies }) })).output,
+      /topology: 'api'/,
+    )
+    assert.match((await init(t, SERVICE, { sources: [DNS], flag: 'shop' })).output, /join needs a registry/)
+  })
+
+  it('keeps the steps of a BEAM project', async (t) => {
+    assert.match((await init(t, { ...SERVICE, ...MIX })).output, /In mix\.exs/)
+  })
+
+  it('points to init worker if no host is given', async (t) => {
+    assert.match((await initAgent(t, SERVICE)).output, /JavaScript service.*init worker/)
+    assert.doesNotMatch((await initAgent(t, { ...SERVICE, ...MIX })).output, /JavaScript/)
   })
 })

@@ -233,3 +233,12 @@ it('--upgrade refuses the flags that it would ignore', async (t) => {
     assert.deepEqual([code, stderr.slice(0, 9)], [2, '--upgrade'])
   }
 })
+
+it("init --upgrade beside a JavaScript service says how to install the new tarball, but not in the function's project", async (t) => {
+  await enterApp(t, { 'package.json': '{}' })
+  rmSync('mix.exs')
+  await init('worker')
+  assert.ok((await upgrade('worker')).includes(`cp rollcall-worker/${NEW.file} .\n     npm install ./${NEW.file}`))
+  process.chdir('rollcall-worker')
+  assert.doesNotMatch(await upgrade('worker'), /in your service/)
+})

@@ -1,0 +1,71 @@
+// The steps from a deployed discovery function to JavaScript services that find each other.
+import type { RawConfig } from '../deploy/function-config.ts'
+import { shellWord } from '../shared/shell-word.ts'
+import type { Step } from '../shared/steps.ts'
+import { topologiesOf, topologiesWithRegistry } from './function-config.ts'
+import { readApplication } from './project/application.ts'
+import type { ProjectFiles } from './project/project-files.ts'
+import { section } from './report.ts'
+
+interface ServiceContext {
+  readonly directory: string
+  readonly tarball: string
+  readonly served: RawConfig
+  readonly files: ProjectFiles
+}
+
+/** The step after the deployment. */
+export const START_SERVICES: Step = [
+  'Start the services with these variables. Set them at run time, and with other values in each environment:',
+  '  ROLLCALL_URL (the deployment prints it), ROLLCALL_TOKEN, HOST and PORT',
+  'HOST and PORT are where the others reach the service, such as 10.0.0.5 and 3000.',
+]
+
+const INSTALL_BY_LOCK_FILE = new Map([
+  ['pnpm-lock.yaml', 'pnpm add '],
+  ['yarn.lock', 'yarn add rollcall@file:'],
+  ['bun.lock', 'bun add '],
+  ['bun.lockb', 'bun add '],
+])
+
+/** Whether the directory has a package.json, and no BEAM project. */
+export function isJavaScriptProject(files: ProjectFiles): boolean {
+  return files.names('').includes('package.json') && readApplication(files).language === undefined
+}
+
+/** `init --upgrade` deletes the function's old tarball, so the service needs its own copy. */
+export function installStep({ directory, tarball, files }: Omit<ServiceContext, 'served'>): Step {
+  const [install = 'npm install '] = files.names('').flatMap((name) => INSTALL_BY_LOCK_FILE.get(name) ?? [])
+  return section('Install rollcall in your service, and commit the tarball:', [
+    `cp ${shellWord(`${directory}/${tarball}`)} .`,
+    `${install}./${tarball}`,
+  ])
+}
+
+/** The edits that join a service to the function's first topology with a registry. */
+export function javascriptSteps(context: ServiceContext): { steps: Step[]; remarks: string[] } {
+  const { directory, served } = context
+  const withRegistry = topologiesWithRegistry(served)
+  const [topology = ''] = withRegistry[0] ?? topologiesOf(served)[0] ?? []
+  const literal = /^[\w.-]+$/.test(topology) ? `'${topology}'` : JSON.stringify(topology)
+  const steps = [
+    installStep(context),
+    section('In your Dockerfile, if you have one, add this before the line that installs the dependencies:', [
+      'COPY rollcall-*.tgz ./',
+    ]),
+    [
+      ...section('In your service, add these lines after it has started to listen:', [
+        "import { join } from 'rollcall/client'",
+        'const { ROLLCALL_URL: url, ROLLCALL_TOKEN: token, HOST: host, PORT: port } = process.env',
+        `export const cluster = await join({ url, token, topology: ${literal}, address: { host, port } })`,
+      ]),
+      'cluster.peers lists the other services. In your shutdown handler, call await cluster.leave().',
+    ],
+  ]
+  const remarks = [
+    withRegistry.length === 0 &&
+      `join needs a registry, and this config has none. Delete ${directory}, and run init again with --source registry.`,
+    'These steps are for JavaScript, because this directory has a package.json and no BEAM project: docs/guides/javascript.md.',
+  ]
+  return { steps, remarks: remarks.filter((line) => line !== false) }
+}
