@@ -81,7 +81,7 @@ export const BACKGROUND: readonly string[] = [
 export const START_FIRST: readonly string[] = [
   'test/released/released.test.ts',
   'test/lab/sim/{failures,many}.world.test.ts',
-  'test/package/{client-deploy,guides}.world.test.ts',
+  'test/package/{client-deploy,guides,javascript}.world.test.ts',
   'test/peers/erlang/cli/{cron,verdicts}.world.test.ts',
   'test/peers/erlang/{boot,client,controller,mesh,mistakes,sidecar}/*.world.test.ts',
   'test/peers/kubernetes/*.world.test.ts',
