@@ -31,7 +31,7 @@ export type { CallerInput as PlanInput, CallerTopology as PlanTopology }
 
 /**
  * Computes which nodes to connect to and which to disconnect from, with a reason for each. Pure: the same input gives the same output.
- * Pass the returned `state` to the next call, and `undefined` to the first. docs/removal.md has the rules.
+ * Pass the returned `state` to the next call, and `undefined` or `null` to the first. docs/removal.md has the rules.
  * Throws `plan_contradiction` if the plan violates an invariant. The caller then keeps its old state and changes nothing.
  *
  * @example
@@ -44,4 +44,6 @@ export type { CallerInput as PlanInput, CallerTopology as PlanTopology }
  * const { connect, state } = plan(undefined, { self: 'app@10.0.0.1', now, links: [], topologies: { web } })
  * // connect: [{ node: 'app@10.0.0.2', attempt: 1, reason: 'new' }]
  */
-export const plan = computePlan as (before: State | undefined, input: CallerInput) => Plan
+export function plan(before: State | null | undefined, input: CallerInput): Plan {
+  return computePlan(before ?? undefined, input as PlanInput)
+}
