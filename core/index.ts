@@ -1,6 +1,7 @@
 // The package entry `rollcall/core`: the `plan` function, its types, and what is needed to call it. Everything under core/ is pure. It has no
 // clock, timer, network or Node.js API, so it runs in any JavaScript runtime. Start reading at plan/plan.ts.
 import type { Plan, PlanInput, PlanTopology } from './plan/types.ts'
+import { checkArguments } from './plan/arguments.ts'
 import { plan as computePlan } from './plan/plan.ts'
 import type { PolicyInput } from './model/policy.ts'
 import type { State } from './plan/state.ts'
@@ -32,7 +33,8 @@ export type { CallerInput as PlanInput, CallerTopology as PlanTopology }
 /**
  * Computes which nodes to connect to and which to disconnect from, with a reason for each. Pure: the same input gives the same output.
  * Pass the returned `state` to the next call, and `undefined` or `null` to the first. docs/removal.md has the rules.
- * Throws `plan_contradiction` if the plan violates an invariant. The caller then keeps its old state and changes nothing.
+ * Throws `usage` for an argument that it cannot work with, and `plan_contradiction` if the plan violates an invariant.
+ * The caller then keeps its old state and changes nothing.
  *
  * @example
  * import { defaultPolicy, plan, up } from 'rollcall/core'
@@ -45,5 +47,10 @@ export type { CallerInput as PlanInput, CallerTopology as PlanTopology }
  * // connect: [{ node: 'app@10.0.0.2', attempt: 1, reason: 'new' }]
  */
 export function plan(before: State | null | undefined, input: CallerInput): Plan {
-  return computePlan(before ?? undefined, input as PlanInput)
+  try {
+    return computePlan(before ?? undefined, input as PlanInput)
+  } catch (error) {
+    checkArguments(before, input as PlanInput)
+    throw error
+  }
 }
