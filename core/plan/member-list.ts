@@ -23,7 +23,7 @@ export function replaceMembers(source: SourceState, response: readonly Member[],
   const { members, listed, added, dropped, skipped } = diffMembers(source.listed, response)
   if (skipped.length > 0 && skipped.length !== source.skipped) {
     // Long enough for a name and the reason that `withDialable` puts after it.
-    const first = excerpt(skipped[0], 330)
+    const first = skipped[0] === undefined ? 'a member without a node field; use up(name)' : excerpt(skipped[0], 330)
     emit('members_skipped', `skipped ${skipped.length} with an invalid or disallowed name, such as ${first}`)
   }
   update(source, { skipped: skipped.length || undefined, listed, details: { ...source.details } })

@@ -63,3 +63,19 @@ test('plan passes on an error that no argument explains, and does not blame a Se
   }
   assert.throws(() => plan(null, { ...withLookup({ members: [member] }), links: new Set() }), failure)
 })
+
+test('plan discards what is not a state, and says what it got and what to pass', () => {
+  for (const [state, expected] of [
+    [JSON.stringify(first.state), /got "\{.*JSON\.parse/],
+    [first, /got a map with connect.*last plan's state/],
+  ]) {
+    const { connect, events } = plan(state, input)
+    assert.deepEqual(connect, first.connect)
+    assert.match(events.find(({ type }) => type === 'state_discarded').message, expected)
+  }
+})
+
+test('plan skips names in place of members, and says how to make a member', () => {
+  const { events } = plan(null, withLookup({ members: ['app@two'] }))
+  assert.match(events.find(({ type }) => type === 'members_skipped').message, /without a node.*up\(name\)/)
+})
