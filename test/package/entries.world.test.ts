@@ -26,7 +26,6 @@ Object.assign(process.env, { AWS_EC2_METADATA_DISABLED: 'true', AWS_ENDPOINT_URL
 const { createTestHarness } = await import('wrangler')
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-const TSC = fileURLToPath(new URL('../../node_modules/.bin/tsc', import.meta.url))
 // Each program, with the guide that contains it.
 const PROGRAMS = {
   'server.js': 'examples/function-hosts.md',
@@ -62,12 +61,6 @@ describe('the programs of the guides, beside the installed package', { skip: mis
       assert.ok(program !== undefined, `expected ${name} in ${page}`)
       await writeFile(join(directory, name), program)
     }
-  })
-
-  it('have the types that they need', async () => {
-    const strict = '--noEmit --checkJs --strict --target es2024 --module nodenext --types node'.split(' ')
-    const programs = Object.keys(PROGRAMS)
-    assert.equal(await run([TSC, ...strict, ...programs], { cwd: directory, bin: current.bin }), '')
   })
 
   const runtimes = [

@@ -14,6 +14,7 @@ const PATTERNS = [
   'infra/monitoring/*.md',
   'clients/*/*.md',
   'examples/*.md',
+  'examples/*/*.md',
   'test/*.md',
   'test/lab/*/*.md',
 ]
