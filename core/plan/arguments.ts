@@ -26,7 +26,8 @@ function checkTopology(path: string, topology: PlanTopology): void {
   const { policy, observations, mesh = 'full', sources, hosts, allow } = topology
   if (!isObject(policy)) fail(`${path}.policy`, policy, 'defaultPolicy, or a changed copy of it')
   if (mesh !== 'full' && !isObject(mesh)) fail(`${path}.mesh`, mesh, "'full', { degree } or { to }")
-  for (const [name, list] of Object.entries({ sources, hosts: hosts ?? [], allow: allow ?? [] }))
+  const to = mesh !== 'full' && 'to' in mesh ? mesh.to : []
+  for (const [name, list] of Object.entries({ sources, hosts: hosts ?? [], allow: allow ?? [], 'mesh.to': to }))
     if (!Array.isArray(list)) fail(`${path}.${name}`, list, 'an array of strings')
   if (!isObjectArray(observations))
     fail(`${path}.observations`, observations, 'an array of { source, at, outcome, members }')

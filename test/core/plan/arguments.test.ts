@@ -32,6 +32,7 @@ for (const [argument, value, advice, given, state] of [
   ['topologies.sources', 'a list of 1', 'by name', { ...input, topologies: web }],
   ['web.policy', 'nothing', 'defaultPolicy', withTopology({ policy: undefined })],
   ['web.mesh', '"partial"', 'degree', withTopology({ mesh: 'partial' })],
+  ['web.mesh.to', '"app@*"', 'array', withTopology({ mesh: { to: 'app@*' } })],
   ['web.sources', 'nothing', 'array', withTopology({ sources: undefined })],
   ['web.hosts', '"two"', 'array', withTopology({ hosts: 'two' })],
   ['web.allow', '"app@*"', 'array', withTopology({ allow: 'app@*' })],
