@@ -19,7 +19,12 @@ import { oldestNode } from './nodes.ts'
 Object.assign(process.env, { npm_config_prefer_offline: 'true', npm_config_audit: 'false' })
 
 const [bun, deno] = ['Bun', 'Deno'].map((name) => hosts().find((host) => host.name === name))
-const RUNTIMES = [[process.execPath], [bun.program], [deno.program, 'run', '--allow-net', '--allow-env']]
+const RUNTIMES = [
+  [process.execPath],
+  [bun.program],
+  [deno.program, 'run', '--allow-net', '--allow-env'],
+  [join(oldestNode().bin, 'node')],
+]
 // What a service has besides the printed lines. It prints each new state, and ends by itself after SIGTERM.
 const APPLICATION = `
 let last
@@ -71,7 +76,10 @@ async function openRoute(t, target) {
   const { url } = await serveLoopback(t, (request, response) => {
     const { method, headers } = request
     route.methods.push(method)
-    if (route.isDown) return void response.destroy()
+    if (route.isDown) {
+      response.destroy()
+      return
+    }
     const onward = forward(`${target}${request.url}`, { method, headers, agent: false }, (answer) => {
       answer.pipe(response.writeHead(answer.statusCode, answer.headers))
     })
@@ -137,7 +145,7 @@ describe('JavaScript services that follow the printed steps', {
     await appendFile(config, /^ {2}- \{ name: .*\n/m.exec(issued)[0])
     await deploy()
     for (const port of [7000, 7001, 7002]) {
-      await fleet.start(port + 30, token)
+      await fleet.start(port + RUNTIMES.length, token)
       assert.deepEqual(await fleet.stop(port, 'SIGTERM'), [0, null])
     }
     await writeFile(config, (await readFile(config, 'utf8')).replace(/^.* name: agents,.*\n/m, ''))
@@ -174,7 +182,7 @@ describe('JavaScript services that follow the printed steps', {
       [silent.url, { error: 'timeout' }, /Timed out/],
       [refusing.url, { error: 'http_403' }, /HTTP 403/],
     ]
-    for (const runtime of [...RUNTIMES, [join(oldestNode().bin, 'node')]]) {
+    for (const runtime of RUNTIMES) {
       await Promise.all(situations.map((situation) => runScript(runtime, situation)))
     }
   })

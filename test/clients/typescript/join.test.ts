@@ -47,7 +47,7 @@ describe('the start of a service', () => {
 
   it('rejects an option that can never work, and shows no secret', async () => {
     const hosts = ['0.0.0.0', '::', '[::]', '224.0.0.1', '10.0.0.1:80', 'http://a', 'a b', '', undefined]
-    const wrong = [
+    const wrong: [string, object][] = [
       ...hosts.map((host) => ['address.host', { address: { host, port: 1 } }]),
       ...[0, 65_536, 1.5, Number.NaN, 'http', undefined].map((port) => [
         'address.port',
