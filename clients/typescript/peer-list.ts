@@ -2,7 +2,8 @@
 // adds a peer, and a leave notice removes one at once. A peer that is merely missing may still run: after a short
 // outage, its lease can expire a few seconds before its next retry.
 //
-// Invariant: a missing peer is removed only after two separate, complete lookups of its source have lacked it.
+// Invariant: a missing peer is removed only after two separate, complete lookups have lacked it. A response does not
+// say which source lists a member, so the registry decides for a peer with an id, and all sources for any other.
 import type { HostPort } from '../../core/common/host-port.ts'
 import { hostOutside } from '../../core/model/allowlist.ts'
 import type { Listing } from './client.ts'

@@ -144,6 +144,7 @@ export function deriveHealth(input: HealthInput): Health {
   ]
   const reasons = isConnected ? [] : [...faultReasons, ...unknownReasons]
   const isPartial = input.isPartial || [...current.values()].some(({ partial }) => partial)
+  const connectedMessage = describeConnected(names.size, { isPartial, areConnectionless })
 
   function statusOf(node: NodeName): Health['status'] {
     if (faulty.has(node)) return 'degraded'
@@ -165,11 +166,7 @@ export function deriveHealth(input: HealthInput): Health {
 
   return {
     status: faultReasons.length > 0 ? 'degraded' : reasons.length > 0 ? 'unknown' : 'connected',
-    message:
-      reasons[0]?.message ??
-      [describeConnected(names.size, { isPartial, areConnectionless }), ...remarks.map(({ message }) => message)].join(
-        ' ',
-      ),
+    message: reasons[0]?.message ?? [connectedMessage, ...remarks.map(({ message }) => message)].join(' '),
     reasons,
     mesh: isPartial ? 'partial' : 'full',
     members: members.map(memberHealth),
