@@ -5,12 +5,13 @@
 // peers and no hanging sync. Whatever else is not a fault is `unknown`. The reports are waived only if every member has
 // declared that it keeps no connections.
 import type { Duplicate } from './claimants.ts'
-import type { Member, Observation } from '../model/member.ts'
+import type { Member } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
 import { findOutside, type OutsideNode } from '../model/outside-hosts.ts'
 import { faultsOf } from './faults.ts'
 import { type Gap, gapsOf, type Reporter } from './gaps.ts'
 import { deployLagMs } from './lag.ts'
+import { describeList, isScaledToZero, type ListInput } from './list.ts'
 import {
   describeDuplicates,
   describeUnknown,
@@ -22,7 +23,7 @@ import {
   type HealthReason,
 } from './reasons.ts'
 import type { DisconnectCount, MissingPeer, StoredReport } from './report.ts'
-import { findUnlisted, type UnlistedCaller } from './unlisted.ts'
+import { findUnlisted } from './unlisted.ts'
 
 /** The statuses of a cluster. */
 export const HEALTH_STATUSES = ['connected', 'degraded', 'unknown'] as const
@@ -41,13 +42,8 @@ export interface KeptReport {
 }
 
 /** The input of {@link deriveHealth}. */
-export interface HealthInput {
+export interface HealthInput extends ListInput {
   readonly members: readonly Member[]
-  /** The merged outcome of the sources. */
-  readonly outcome: Observation['outcome']
-  /** Why it is `partial`, if only a registry makes it so. */
-  readonly partialReason?: string | undefined
-  readonly unlisted?: readonly UnlistedCaller[] | undefined
   readonly hasRegistry?: boolean | undefined
   readonly reportOf: (node: NodeName) => KeptReport | undefined
   readonly duplicateOf?: ((node: NodeName) => Duplicate | undefined) | undefined
@@ -57,8 +53,6 @@ export interface HealthInput {
   readonly isPartial: boolean
   /** The topology's `hosts`, if it has any. */
   readonly hosts?: readonly string[] | undefined
-  /** The topology's `minPeers`, if it is set. */
-  readonly minPeers?: number | undefined
   /** The polling interval, or the longest TTL of the sources if that is longer. */
   readonly periodMs?: number | undefined
   readonly now: number
@@ -236,23 +230,6 @@ function findUnknown(names: ReadonlySet<NodeName>, findings: Findings): Map<Node
   const named = lacking.length > 0 && outside.length > 0 ? outside.map(({ node }) => node) : lacking
   for (const node of named) unknown.set(node, 'incomplete_report')
   return unknown
-}
-
-/** Whether an empty list is intended. A registry in which no node renews is never complete, so that is enough too. */
-function isScaledToZero({ minPeers, outcome, partialReason, unlisted = [] }: HealthInput): boolean {
-  return minPeers === 0 && unlisted.length === 0 && (outcome === 'complete' || partialReason !== undefined)
-}
-
-function describeList(count: number, { outcome, partialReason, minPeers = 0 }: HealthInput): HealthReason[] {
-  if (outcome !== 'complete') {
-    const cause = outcome === 'failed' ? 'no source responds' : (partialReason ?? 'a source is partial or failing')
-    return [{ code: 'incomplete_list', message: `The list of members may be incomplete: ${cause}.`, nodes: [] }]
-  }
-  if (count === 0) return [{ code: 'no_members', message: 'No source lists a member that is up.', nodes: [] }]
-  if (count > minPeers) return []
-  // No node is formed. The others may be starting, or cut off from the function and so no longer listed.
-  const message = `minPeers needs ${minPeers + 1} members, and the sources list ${count}.`
-  return [{ code: 'too_few_members', message, nodes: [] }]
 }
 
 function describeConnected(
