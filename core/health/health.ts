@@ -11,7 +11,7 @@ import { findOutside, type OutsideNode } from '../model/outside-hosts.ts'
 import { faultsOf } from './faults.ts'
 import { type Gap, gapsOf, type Reporter } from './gaps.ts'
 import { deployLagMs } from './lag.ts'
-import { describeList, isScaledToZero, type ListInput } from './list.ts'
+import { describeEmptySources, describeList, isScaledToZero, type ListInput } from './list.ts'
 import {
   describeDuplicates,
   describeUnknown,
@@ -128,6 +128,7 @@ export function deriveHealth(input: HealthInput): Health {
   for (const { node } of outside) unexplained.delete(node)
   const remarks = [...describeOutside(tolerated), ...unlisted.reasons]
   const listReasons = names.size === 0 && isScaledToZero(input) ? [] : describeList(names.size, input)
+  const emptySources = describeEmptySources(names.size, input)
   // The verdict is about the members. A node may be unlisted on purpose, such as a worker that only dials out.
   const isConnected = faultReasons.length + recent.length + listReasons.length + unknown.size === 0
   const unknownReasons = [
@@ -135,10 +136,14 @@ export function deriveHealth(input: HealthInput): Health {
     ...remarks,
     ...listReasons,
     ...describeUnknown(unexplained),
+    ...emptySources,
   ]
   const reasons = isConnected ? [] : [...faultReasons, ...unknownReasons]
   const isPartial = input.isPartial || [...current.values()].some(({ partial }) => partial)
-  const connectedMessage = describeConnected(names.size, { isPartial, areConnectionless })
+  const connectedMessage = [
+    describeConnected(names.size, { isPartial, areConnectionless }),
+    ...[...remarks, ...emptySources].map(({ message }) => message),
+  ].join(' ')
 
   function statusOf(node: NodeName): Health['status'] {
     if (faulty.has(node)) return 'degraded'
@@ -160,7 +165,7 @@ export function deriveHealth(input: HealthInput): Health {
 
   return {
     status: faultReasons.length > 0 ? 'degraded' : reasons.length > 0 ? 'unknown' : 'connected',
-    message: reasons[0]?.message ?? [connectedMessage, ...remarks.map(({ message }) => message)].join(' '),
+    message: reasons[0]?.message ?? connectedMessage,
     reasons,
     mesh: isPartial ? 'partial' : 'full',
     members: members.map(memberHealth),

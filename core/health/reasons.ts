@@ -20,6 +20,7 @@ export interface HealthReason {
     | 'no_members'
     | 'too_few_members'
     | 'incomplete_list'
+    | 'source_empty'
     | UnknownCode
   readonly message: string
   /** The nodes that it is about. For a split, those outside the largest side. */
@@ -42,7 +43,7 @@ const CAUSES = new Map([
   ['cookie_rejected', 'the cookies differ'],
   ['port_unreachable', 'the distribution port is unreachable'],
   ['epmd_unreachable', 'the host or its epmd is unreachable'],
-  ['not_registered', 'the node is not running'],
+  ['not_registered', "a running node's address does not lead to it, so check the host in its name"],
   ['dns_nxdomain', "the host in the name does not resolve, or not for the nodes' IP version"],
   ['wrong_node', 'a node with another name responds at the address'],
   ['name_kind_mismatch', 'long and short names are mixed, or a long name has no dot'],
@@ -53,19 +54,25 @@ const CAUSES = new Map([
 ])
 
 /** Describes the faults that explain these gaps. Nodes that are out with the same error share a reason. */
-export function describeFaults({ out, sides, across, pairs }: Faults, gaps: readonly Gap[]): HealthReason[] {
+export function describeFaults(faults: Faults, gaps: readonly Gap[]): HealthReason[] {
+  const { reporters, out, sides, across, pairs } = faults
   const dialsTo = Map.groupBy(gaps, ({ to }) => to)
   const dialsFrom = Map.groupBy(gaps, ({ from }) => from)
   // The dials to a node say more about it than its own.
   const byError = Map.groupBy(out, (node) => errorOf(dialsTo.get(node)) ?? errorOf(dialsFrom.get(node)))
-  const reasons = Array.from(byError, ([error, nodes]) => {
-    const fact = `${listNames(nodes.sort())} ${nodes.length === 1 ? 'is' : 'are'} out of the cluster`
-    return withError({ code: 'node_out', message: fact, nodes }, error)
+  const reasons = [...byError].flatMap(([error, all]) => {
+    const groups = Map.groupBy(all, (node) => error === 'not_registered' && !reporters.has(node))
+    return Array.from(groups, ([hasStopped, nodes]) => withError(describeOut(nodes), error, { hasStopped }))
   })
   if (sides.length > 0) reasons.unshift(withError(describeSplit(sides), errorOf(across)))
   if (pairs.length > 0) reasons.push(withError(describePairs(pairs), errorOf(pairs)))
   // The node that is kept out may be healthy, so the cause comes first.
   return [...describeHeldJoins(gaps), ...reasons]
+}
+
+function describeOut(nodes: NodeName[]): HealthReason {
+  const message = `${listNames(nodes.sort())} ${nodes.length === 1 ? 'is' : 'are'} out of the cluster`
+  return { code: 'node_out', message, nodes }
 }
 
 function describeHeldJoins(gaps: readonly Gap[]): HealthReason[] {
@@ -95,9 +102,10 @@ function describePairs(gaps: readonly Gap[]): HealthReason {
   return { code: 'pair_apart', message: `${pairs[0]} are not connected to each other${others}`, nodes }
 }
 
-function withError(reason: HealthReason, error: string | undefined): HealthReason {
+/** Only a node that is out can have stopped: any other has a current report, or a peer. */
+function withError(reason: HealthReason, error: string | undefined, { hasStopped = false } = {}): HealthReason {
   if (error === undefined) return { ...reason, message: `${reason.message}.` }
-  const cause = CAUSES.get(error) ?? 'the dials fail'
+  const cause = hasStopped ? 'the node is not running' : (CAUSES.get(error) ?? 'the dials fail')
   return { ...reason, message: `${reason.message}: ${cause} (${error}).`, error }
 }
 

@@ -1,7 +1,8 @@
 // Collects what this instance knows about a topology, as the input of `deriveHealth`.
 import type { HealthInput, KeptReport } from '../../core/health/health.ts'
+import type { SourceSummary } from '../../core/health/list.ts'
 import type { CachedSource } from '../cache/cached-source.ts'
-import type { TopologyCache } from '../cache/topology-cache.ts'
+import { NO_RESPONSE_YET, type TopologyCache } from '../cache/topology-cache.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { PlanReports } from './reports.ts'
 
@@ -13,17 +14,17 @@ interface Reports {
 /** Reads the last responses of the sources, and the reports. */
 export function healthInputOf(cache: TopologyCache, { registry, kept }: Reports, now: number): HealthInput {
   const members = cache.snapshot()?.members ?? []
-  const outcomes = cache.sources.map((source) => (isOutdated(source, cache, now) ? 'partial' : source.last()?.outcome))
-  const [outcome = 'complete', ...others] = new Set(outcomes.map((each) => each ?? 'failed'))
-  const hasFailure = outcomes.some((each = 'failed') => each === 'failed')
-  const incomplete = cache.sources.filter((_, index) => outcomes[index] !== 'complete')
+  const sources = cache.sources.map((source) => summaryOf(source, { cache, registry, now }))
+  const [outcome = 'complete', ...others] = new Set(sources.map((source) => source.outcome))
+  const hasFailure = sources.some((source) => source.outcome === 'failed')
+  const incomplete = sources.filter((source) => source.outcome !== 'complete')
   return {
     members,
     // A failing source may be the one that lists them.
     unlisted: hasFailure ? [] : kept.unlisted({ members, now }),
     hasRegistry: registry !== undefined,
-    partialReason:
-      incomplete.length === 1 && isCurrent(cache, now) ? reasonOfRegistry(incomplete[0], registry) : undefined,
+    sources,
+    isOnlyRegistryPartial: !hasFailure && isCurrent(cache, now) && incomplete.every(({ isRegistry }) => isRegistry),
     outcome: others.length === 0 ? outcome : 'partial',
     reportOf: (node) => newerOf(registry?.reportOf(node), kept.reportOf(node)),
     duplicateOf: registry?.duplicateOf,
@@ -52,8 +53,15 @@ function isOutdated(source: CachedSource, { config }: TopologyCache, now: number
   return last !== undefined && last.outcome !== 'failed' && now - last.at > config.intervalMs + source.limitMs
 }
 
-/** A registry is partial in the normal course of things, and says why. */
-function reasonOfRegistry(source: CachedSource | undefined, registry: Registry | undefined): string | undefined {
-  const last = source?.last()
-  return source?.id === registry?.id && last?.outcome === 'partial' ? last.reason : undefined
+/** Has only the text that `GET members` shows about a source, because both need the same scope. */
+function summaryOf(
+  source: CachedSource,
+  { cache, registry, now }: { cache: TopologyCache; registry: Registry | undefined; now: number },
+): SourceSummary {
+  const last = source.last()
+  const known = { id: source.id, isRegistry: source.id === registry?.id, isEmpty: false }
+  if (last === undefined) return { ...known, outcome: 'failed', cause: NO_RESPONSE_YET.message }
+  if (last.outcome === 'failed') return { ...known, outcome: 'failed', cause: last.error.message }
+  if (isOutdated(source, cache, now)) return { ...known, outcome: 'partial', cause: 'its last response is outdated' }
+  return { ...known, outcome: last.outcome, isEmpty: last.members.length === 0, cause: last.reason }
 }

@@ -42,8 +42,9 @@ export const statusPage: ExportedRoute = async (caches, { request, authorization
     // Each may wait for the sources.
     const [members, judged] = await Promise.all([get(`${path}/members?times=true`), get(`${path}/health`)])
     const body = (await members.json()) as MembersDocument & { detail: string }
-    if (!members.ok) return describeProblem(topology, body)
     const health = await readHealth(judged)
+    // There is no list until a source has responded. The health then says why none has.
+    if (!members.ok) return describeProblem(topology, { detail: health?.message ?? body.detail })
     isDegraded ||= health?.status === 'degraded'
     const list =
       registry !== undefined && body.members.length === 0

@@ -48,7 +48,7 @@ describe('a cluster is connected', () => {
   it('without a member if minPeers is 0, unless a source is in doubt or an unlisted node runs', () => {
     const statusOf = (changes) => createCluster([]).health({ minPeers: 0, ...changes }).status
     assert.equal(statusOf({}), 'connected')
-    assert.equal(statusOf({ outcome: 'partial', partialReason: 'no node has renewed its lease' }), 'connected')
+    assert.equal(statusOf({ outcome: 'partial', isOnlyRegistryPartial: true }), 'connected')
     assert.equal(statusOf({ outcome: 'partial' }), 'unknown')
     assert.equal(statusOf({ outcome: 'failed' }), 'unknown')
     assert.equal(statusOf({ unlisted: [{ node: A, at: 0, missing: [] }] }), 'unknown')
@@ -350,4 +350,23 @@ it('a sync that waits for a silent node is the fault of that node, listed or not
     assert.deepEqual(cluster.verdict(), ['degraded', `node_out ${report.silent[0]}`])
     assert.equal(cluster.health().members.at(-1).status, 'connected')
   }
+})
+
+describe('a node that its epmd does not list', () => {
+  it('is called not running only if it has no current report', () => {
+    const nodes = nodesOf(4)
+    const [misaddressed, stopped] = nodes.slice(2)
+    const cluster = createCluster(nodes)
+    cluster.run(70, apart([[misaddressed], [stopped]], NOT_RUNNING), { senders: nodes.slice(0, 3) })
+    const messageOf = (node: string) => cluster.health().reasons.find((reason) => reason.nodes.includes(node)).message
+    assert.match(messageOf(misaddressed), /^app@n3 is out .*address does not lead to it.*\(not_registered\)/)
+    assert.match(messageOf(stopped), /^app@n4 is out .*not running \(not_registered\)/)
+  })
+
+  it('is not called that on one side of a split', () => {
+    const nodes = nodesOf(4)
+    const cluster = createCluster(nodes)
+    cluster.run(10, apart([nodes.slice(2)], NOT_RUNNING))
+    assert.match(cluster.health().message, /split .*address does not lead to it/)
+  })
 })

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { createClient } from '../../../clients/typescript/client.ts'
 import { healthDocumentSchema } from '../../../core/api/documents.ts'
+import { RollcallError } from '../../../core/common/error.ts'
 import { up } from '../../../core/model/member.ts'
 import { createDisconnectCounters } from '../../../functions/health/disconnect-counter.ts'
 import { createPlanReports } from '../../../functions/health/reports.ts'
@@ -421,5 +422,58 @@ describe('callers that no source lists', () => {
 it('calls a registry new during its first ttl', async () => {
   const { run, health } = start()
   await run(10, WHOLE)
-  assert.match((await health()).message, /^The list of members may be incomplete: the registry is new/)
+  assert.match((await health()).message, /^The list of members may be incomplete\. .*the registry is new/)
+})
+
+describe("the health and the page give a source's own reason", () => {
+  const REFUSED = failing(new RollcallError('http_403', 'The inventory responded with HTTP 403. Check the token.'))
+  const EMPTY = async (context) => ({ ...(await complete()(context)), reason: 'no instance has the tag app=shpo' })
+  const INVENTORY = { static: { name: 'inventory', nodes: [] } }
+
+  function startWith(look, ...others: object[]) {
+    const made = start({
+      ...STATIC,
+      topologies: topologiesOf({ web: { sources: [INVENTORY, ...others] } }),
+      loaders: { static: async () => createScripted(look).source },
+    })
+    async function assertSays(status: string, pattern: RegExp): Promise<void> {
+      const health = await made.health()
+      assert.equal(health.status, status)
+      assert.match(health.message, pattern)
+      assert.match(await made.text('/'), pattern)
+    }
+    return { ...made, assertSays }
+  }
+
+  it('if it has never responded', async () => {
+    await startWith(REFUSED).assertSays('unknown', /inventory source failed: .* HTTP 403\. Check the token\./)
+  })
+
+  it('if it lists nobody', async () => {
+    await startWith(EMPTY).assertSays('unknown', /inventory source lists no node: .* app=shpo\./)
+  })
+
+  it('beside a registry, in which no node is registered', async () => {
+    const { assertSays } = startWith(REFUSED, { registry: {} })
+    await assertSays('unknown', /HTTP 403.* No node is registered\. Check .*register option.*url or token/)
+  })
+
+  it('beside a registry whose members are connected, which stays the verdict', async () => {
+    const { assertSays, put, clock } = startWith(EMPTY, { registry: {} })
+    for (let round = 0; round < 5; round++) {
+      clock.pass(10_000)
+      for (const node of NODES) await put(node, { id: '1', report: reportOf(node, NODES) })
+    }
+    await assertSays('connected', /All 3 members are connected to each other\. .* app=shpo\./)
+  })
+
+  it('without the secrets of its options', async () => {
+    const http = { url: 'https://list.test/', node: '{node}', headers: { authorization: 'Bearer the-secret-token' } }
+    const fetch = async () => new Response('Bearer the-secret-token is not valid', { status: 403 })
+    const topologies = topologiesOf({ web: { sources: [{ http }] } })
+    const { health } = start({ ...STATIC, topologies, transports: { fetch } })
+    const { message } = await health()
+    assert.match(message, /403/)
+    assert.doesNotMatch(message, /the-secret-token/)
+  })
 })
