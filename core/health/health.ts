@@ -172,6 +172,15 @@ export function deriveHealth(input: HealthInput): Health {
   }
 }
 
+/** The health for a caller that expects at least this many members to be up. Fewer are not a known fault. */
+export function withExpectedMembers(health: Health, expected: number): Health {
+  const count = health.members.filter(({ status }) => status !== 'leaving').length
+  if (count >= expected) return health
+  const message = `Too few members are up: expected ${expected}, got ${count}.`
+  const reasons = [...health.reasons, { code: 'too_few_members' as const, message, nodes: [] }]
+  return health.status === 'connected' ? { ...health, status: 'unknown', message, reasons } : { ...health, reasons }
+}
+
 function reportersOf(names: ReadonlySet<NodeName>, { reportOf, isPartial, now }: HealthInput): Map<NodeName, Reporter> {
   const reporters = new Map<NodeName, Reporter>()
   for (const node of names) {

@@ -132,6 +132,9 @@ export function openapiDocument(): object {
             query('strict', 'For uptime monitors. With true, 1 or no value, only connected has the HTTP status 200.', {
               enum: ['', 'true', '1', 'false', '0'],
             }),
+            query('members', 'While fewer members are up, the health is not connected, and has too_few_members.', {
+              pattern: '^[0-9]{1,9}$',
+            }),
           ],
           responses: {
             200: json('The health.', 'Health'),

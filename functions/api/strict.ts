@@ -1,4 +1,5 @@
-// `GET …/health?strict` puts the verdict into the HTTP status, which is all that many uptime monitors read.
+// `GET …/health?strict` puts the verdict into the HTTP status, which is all that many uptime monitors read. With
+// `members`, a monitor states the size that it expects, because a registry cannot tell dead nodes from a scale-down.
 import { problem } from '../http/problem.ts'
 
 /** Failed Dependency. Hosts and alert rules would count a 5xx as a failure of the function itself. */
@@ -9,4 +10,10 @@ export function parseStrict(value = 'false'): boolean {
   if (/^(true|1|)$/i.test(value)) return true
   if (/^(false|0)$/i.test(value)) return false
   throw problem('bad_query', 'Invalid ?strict=. Use true or false.')
+}
+
+/** Parses the value of `?members`. Throws `bad_query`, for the same reason. */
+export function parseExpectedMembers(value = '0'): number {
+  if (/^\d{1,9}$/.test(value)) return Number(value)
+  throw problem('bad_query', 'Invalid ?members=. Use the number of members that must be up, such as 3.')
 }

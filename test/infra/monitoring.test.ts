@@ -34,6 +34,24 @@ describe('the alert rules and the dashboard', () => {
     await run('promtool', ['test', 'rules', 'rules.test.yaml'], { cwd: DIRECTORY })
   })
 
+  test("leave a cluster's size to the expression in the manual", { skip }, async (t) => {
+    const [, expr] = /```promql\n([^`]+)```/.exec(await read('../../docs/guides/operations.md'))
+    const cases = [
+      { members: 3, connected: 1, fires: false },
+      { members: 1, connected: 1, fires: true },
+      { members: 3, connected: 0, fires: true },
+    ]
+    const tests = cases.map(({ members, connected, fires }) => ({
+      input_series: [
+        { series: 'rollcall_function_members{topology="web"}', values: String(members) },
+        { series: 'rollcall_function_health{topology="web",status="connected"}', values: String(connected) },
+      ],
+      promql_expr_test: [{ expr: `count(${expr})`, exp_samples: fires ? [{ labels: '{}', value: 1 }] : [] }],
+    }))
+    const cwd = await directoryWith(t, { 'size.yaml': stringify({ tests }) })
+    await run('promtool', ['test', 'rules', 'size.yaml'], { cwd })
+  })
+
   test('have a description for each alert, to which the manual refers', async () => {
     const { groups } = parse(await read('rules.yaml'))
     for (const { alert, annotations } of groups.flatMap(({ rules }) => rules)) {

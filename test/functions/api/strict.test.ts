@@ -54,6 +54,37 @@ describe('GET health?strict', { timeout: 60_000 }, () => {
     assert.deepEqual(await refusal(app.request(`${HEALTH}?strict=ture`)), [400, 'bad_query'])
   })
 
+  it('has the status 424 while fewer members are up than the monitor expects, for that monitor only', async () => {
+    const { app, clock, put } = setUp()
+    async function run(nodes: string[]): Promise<void> {
+      for (let round = 0; round < 10; round++) {
+        clock.pass(5_000)
+        for (const node of nodes) await put(node, { id: '1', report: reportOf(node, nodes) })
+      }
+    }
+    async function verdict(query: string): Promise<unknown[]> {
+      const response = await app.request(`${HEALTH}?${query}`)
+      const { status, reasons } = await response.json()
+      return [response.status, status, ...reasons.map(({ code, message }) => `${code}: ${message}`)]
+    }
+    const tooFew = 'too_few_members: Too few members are up: expected 3, got 1.'
+    await run(NODES)
+    for (const count of [2, 3]) assert.deepEqual(await verdict(`strict&members=${count}`), [200, 'connected'])
+    await run([NODES[0]])
+    assert.deepEqual(await verdict('strict&members=3'), [424, 'unknown', tooFew])
+    assert.deepEqual(await verdict('members=3'), [200, 'unknown', tooFew])
+    assert.deepEqual(await verdict('strict'), [200, 'connected'])
+
+    await put(NODES[1], { id: '2', status: 'leaving' })
+    assert.deepEqual(await verdict('strict&members=3'), [424, 'unknown', tooFew])
+  })
+
+  it('refuses a size that is not a number of members', async () => {
+    for (const size of ['', 'three', '-1', '2.5', '1e3', '3,4']) {
+      assert.deepEqual(await refusal(setUp().app.request(`${HEALTH}?strict&members=${size}`)), [400, 'bad_query'], size)
+    }
+  })
+
   it('logs no warning for a 424', async () => {
     const { app, log } = setUp()
     await app.request(`${HEALTH}?strict`)
