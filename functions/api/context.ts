@@ -34,6 +34,8 @@ export interface CurrentMembers {
 export type RequestContext = Context<{ Bindings: Bindings }> & {
   /** The name of the caller's token, once it is known. */
   token?: string
+  /** The topology that the request is for, once the caller may use it. */
+  cache?: TopologyCache
 }
 
 /** A caller that may use a topology, and the topology's cache. */

@@ -25,7 +25,7 @@ export interface MiddlewareOptions {
   readonly compress?: Compress | undefined
   readonly guard?: ((request: Request) => void) | undefined
   /** Called for each response. `route` is `other` for an unknown path, so that callers cannot create metric labels. */
-  readonly onResponse: (route: string, status: number) => void
+  readonly onResponse: (route: string, status: number, c: RequestContext) => void
 }
 
 const REQUEST_ID = /^[\w.-]{1,64}$/
@@ -54,7 +54,7 @@ export function createMiddleware({ log, now, cors, compress, guard, onResponse }
       const { token } = c
       const path = c.req.path.slice(0, 256)
       log[levelOf(status)]({ id, method, path, status, ms: now() - startedAt, ...(token && { token }) }, 'request')
-      onResponse(route ? `${method} ${route}` : 'other', status)
+      onResponse(route ? `${method} ${route}` : 'other', status, c)
       const notice = status === 401 && missingTokenHeader(c.req)
       return new Response(body, {
         status,

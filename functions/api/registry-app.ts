@@ -8,6 +8,7 @@ import type { RouteHandler } from './middleware.ts'
 import type { SourceLoaders } from '../cache/cached-source.ts'
 import { waitAtMost } from '../../runtime/with-timeout.ts'
 import { DEADLINE_MS } from '../cache/deadline.ts'
+import type { SavedState } from '../cache/saved-state.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import { problem, type Reply } from '../http/problem.ts'
 import { createRegistryRoutes, type RegistryParts } from './registry-routes.ts'
@@ -61,7 +62,10 @@ export interface RegistryAppOptions {
 export function createRegistryApp(
   { stores = {}, longPoll, ownerOf }: RegistryAppOptions,
   context: RegistryContext['context'],
-  registryOf: typeof createRegistry = createRegistry,
+  {
+    registryOf = createRegistry,
+    saved,
+  }: { registryOf?: typeof createRegistry | undefined; saved?: SavedState | undefined } = {},
 ): RegistryApp {
   const registries = new Map<string, Registry>()
   const owners = new Map<string, Owner>()
@@ -75,7 +79,7 @@ export function createRegistryApp(
 
   return {
     loadersFor(topology, config) {
-      const registry = registryOf({ topology, config, stores, context })
+      const registry = registryOf({ topology, config, stores, context, saved })
       const owner = ownerOf?.(topology, config)
       if (owner !== undefined) owners.set(topology, owner)
       if (registry === undefined) return {}

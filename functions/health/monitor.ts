@@ -8,6 +8,7 @@ import { DEADLINE_MS } from '../cache/deadline.ts'
 import type { SavedState } from '../cache/saved-state.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import type { Registry } from '../registry/registry.ts'
+import { createHealthLog } from './health-log.ts'
 import { healthInputOf, isCurrent } from './input.ts'
 import { createPlanReports, type PlanReports, readReport } from './reports.ts'
 
@@ -16,7 +17,7 @@ export interface HealthMonitor {
   of(cache: TopologyCache): Health
   /** Keeps the `report` of a plan request, if it has a valid one. */
   keep(cache: TopologyCache, node: NodeName, report: unknown): void
-  /** Derives the health every few seconds at most, so that a warning needs no reader. */
+  /** Derives the health every few seconds at most, so that the log needs no reader. */
   check(cache: TopologyCache): void
 }
 
@@ -40,6 +41,7 @@ export function createHealthMonitor({ registryOf, now, log, warns, saved }: Moni
   const createdAt = saved ? -Infinity : now()
   const checkedAt = new Map<TopologyCache, number>()
   const warnedAt = new Map<TopologyCache, number>()
+  const logChange = createHealthLog(log, saved)
   const isWithin = (ms: number, at = -Infinity) => Math.abs(now() - at) < ms
 
   function reportsOf(cache: TopologyCache): PlanReports {
@@ -50,9 +52,11 @@ export function createHealthMonitor({ registryOf, now, log, warns, saved }: Moni
 
   function of(cache: TopologyCache): Health {
     const health = deriveHealth(healthInputOf(cache, { registry: registryOf(cache), kept: reportsOf(cache) }, now()))
+    if (!isCurrent(cache, now())) return health
+    logChange(cache.topology, health)
     const key = `warning ${cache.topology}`
     const hasWarned = isWithin(WARNING_INTERVAL_MS, warnedAt.get(cache)) || saved?.get(key) !== undefined
-    if (warns && health.status === 'degraded' && isCurrent(cache, now()) && !hasWarned) {
+    if (warns && health.status === 'degraded' && !hasWarned) {
       warnedAt.set(cache, now())
       saved?.set(key, true, WARNING_INTERVAL_MS)
       // The alarm in infra/aws/discovery-function.ts matches the end of this line, so `type` comes last.

@@ -7,6 +7,7 @@ import { MAX_WAIT_MS } from '../api/registry-app.ts'
 import { MAX_BODY_BYTES } from '../http/json-body.ts'
 import { createEdgeApp, type Env } from './edge-app.ts'
 import { edgeSources } from './edge-sources.ts'
+import { createLeaseLog, type LeaseLog } from '../registry/lease-log.ts'
 import { createObjectStore, type ObjectStorage, sweep } from '../stores/durable-object.ts'
 import { openObjectState } from '../stores/object-state.ts'
 import { RETRY_FRACTION, withRetries } from '../stores/retry.ts'
@@ -44,14 +45,19 @@ export function shareConfig(config: string | undefined): void {
 export class RegistryObject {
   readonly #storage: ObjectStorage
   readonly #app: Hono<{ Bindings: Bindings }>
+  #leaseLog: LeaseLog | undefined
 
-  constructor({ storage }: { storage: ObjectStorage }, env: Env) {
+  constructor({ storage, id }: { storage: ObjectStorage; id?: { readonly name?: string | undefined } }, env: Env) {
     this.#storage = storage
     this.#app = createEdgeApp(env, {
       bundledConfig,
       loaders: edgeSources,
       stores: { 'durable-object': createObjectStore(storage) },
-      openSaved: (log) => openObjectState(storage, log),
+      openSaved: (log) => {
+        const saved = openObjectState(storage, log)
+        this.#leaseLog = createLeaseLog({ topology: id?.name, log, saved })
+        return saved
+      },
       // Cloudflare does not announce the end of an object, so this signal never aborts: a waiting caller loses its connection and calls
       // again. An object does not notice either that a caller has disconnected, so that wait lasts for its whole time:
       // https://github.com/cloudflare/workers-sdk/issues/9438
@@ -63,8 +69,9 @@ export class RegistryObject {
     return this.#app.fetch(request)
   }
 
-  alarm(): Promise<void> {
-    return sweep(this.#storage, Date.now())
+  async alarm(): Promise<void> {
+    // If all nodes have died, no request may have noticed it.
+    for (const lease of await sweep(this.#storage, Date.now())) this.#leaseLog?.expired(lease)
   }
 }
 

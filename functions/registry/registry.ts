@@ -18,8 +18,10 @@ import type { Member } from '../../core/model/member.ts'
 import type { TopologyConfig } from '../../core/config/function-config.ts'
 import { type RegistryOptions, registryOptionsSchema } from '../../core/sources/registry.ts'
 import type { MemberInput } from '../cache/cached-source.ts'
+import type { SavedState } from '../cache/saved-state.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { problem } from '../http/problem.ts'
+import { createLeaseLog } from './lease-log.ts'
 import { createLeaseReports } from './lease-reports.ts'
 import { type TokenUse, createQuota } from './quota.ts'
 import type { Decide, LeaseStore, StoreOptions, Stores } from '../stores/store.ts'
@@ -61,6 +63,8 @@ export interface RegistryContext extends Pick<StoreOptions, 'topology'> {
   context: StoreOptions['context'] & Pick<SourceContext, 'fetchTrusting'>
   config: TopologyConfig
   stores: Stores
+  /** What the app keeps on a host that restarts it between requests. @default none */
+  saved?: SavedState | undefined
   /** How long a call of the store may take, in ms. @default 5000, because an agent waits as long for the response to its PUT */
   timeoutMs?: number
 }
@@ -72,7 +76,7 @@ const FULL_RETRY_MS = 5_000
 
 /** Creates the registry of a topology; undefined if its config has none. Throws `config` if this host lacks the store. */
 export function createRegistry(parts: RegistryContext): Registry | undefined {
-  const { topology, config, stores, timeoutMs = 5_000 } = parts
+  const { topology, config, stores, saved, timeoutMs = 5_000 } = parts
   const entry = config.sources.find(({ kind }) => kind === 'registry')
   if (entry === undefined) return undefined
   const options = entry.options as RegistryOptions
@@ -89,11 +93,13 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   let opening: Promise<LeaseStore> | undefined
   const times = new Map<string, Pick<Member, 'since' | 'ends'>>()
   const reports = createLeaseReports(() => config.intervalMs)
+  const leaseLog = createLeaseLog({ topology, log: context.log, saved })
 
-  function recordTimes(lease: Lease, clock: RegistryClock, time: number): void {
+  function recordLease(lease: Lease, clock: RegistryClock, time: number): void {
     const { member, since } = lease
     const ms = remainingMs(lease, { clock, now: time, ttlMs })
     if (ms > 0) times.set(member.node, { ...(since !== undefined && { since }), ends: time + ms })
+    else leaseLog.expired(lease)
   }
 
   async function opened(): Promise<LeaseStore> {
@@ -117,7 +123,8 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     countedAt = now()
     // The store may have made its list before it had the newest leases, so remove only the expired ones.
     for (const [node, { ends = 0 }] of times) if (ends <= time) times.delete(node)
-    for (const lease of leases) recordTimes(lease, clock, time)
+    for (const lease of leases) recordLease(lease, clock, time)
+    leaseLog.retain(leases)
     refillReports(leases)
     const members = refill(listed.members, new Map(leases.map(({ member, by }) => [member.node, by])))
     if (members.length === listed.members.length) return listed
@@ -158,6 +165,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   }
 
   async function change(node: string, decide: Decide): Promise<RegisteredNode> {
+    let stored: Lease | undefined
     let before: Lease | undefined
     const store = await opened()
     const {
@@ -165,11 +173,14 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
       write,
       duplicate,
     } = await store.change(node, (current, clock) => {
+      stored = current
       before = current !== undefined && remainingMs(current, { clock, now: now(), ttlMs }) > 0 ? current : undefined
       return decide(current, clock)
     })
     if (write === undefined) return { ttlMs: grantedMs }
-    recordTimes(write.lease, write.clock, now())
+    if (stored !== undefined && before === undefined) leaseLog.expired(stored)
+    leaseLog.written(write.lease, before)
+    recordLease(write.lease, write.clock, now())
     reports.written(write.lease)
     const granted = { ttlMs: grantedMs, ...(duplicate && { duplicate }) }
     if (JSON.stringify(before?.member) === JSON.stringify(write.lease.member)) return granted

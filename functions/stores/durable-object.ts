@@ -69,12 +69,13 @@ export function createObjectStore(storage: ObjectStorage, table = TABLE, endOfTu
     return {
       async read() {
         const at = { clock, now: now(), ttlMs }
+        const all = [...leases.values()]
         for (const [node, lease] of leases) {
           if (!isDeletable(lease, at)) continue
           leases.delete(node)
           unwritten.set(node, undefined)
         }
-        return { clock, leases: [...leases.values()] }
+        return { clock, leases: all }
       },
 
       async change(node, decide) {
@@ -110,17 +111,18 @@ function nextTimer(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve))
 }
 
-/** Deletes expired leases, and sets the next alarm if any lease is left. The object's alarm calls it. */
-export async function sweep(storage: ObjectStorage, now: number): Promise<void> {
+/** Deletes and returns expired leases, and sets the next alarm if any lease is left. The object's alarm calls it. */
+export async function sweep(storage: ObjectStorage, now: number): Promise<Lease[]> {
   prepare(storage, TABLE)
   const stored = readClock(storage, TABLE)
-  if (stored === undefined) return
+  if (stored === undefined) return []
   const { ttlMs } = stored
   const leases = readLeases(storage, TABLE)
   const clock = withLastWrite(stored, leases)
   const forgotten = leases.filter((lease) => isDeletable(lease, { clock, ttlMs, now }))
   for (const { member } of forgotten) remove(storage, TABLE, member.node)
   if (forgotten.length < leases.length) await scheduleAlarm(storage, now + sweepMs(ttlMs))
+  return forgotten
 }
 
 /**

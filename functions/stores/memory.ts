@@ -8,8 +8,9 @@ export const openMemoryStore: OpenStore = async ({ options: { ttl: ttlMs }, cont
   return {
     async read() {
       const at = { clock, now: now(), ttlMs }
+      const stored = [...leases.values()]
       for (const [node, lease] of leases) if (isDeletable(lease, at)) leases.delete(node)
-      return { clock, leases: [...leases.values()] }
+      return { clock, leases: stored }
     },
 
     async change(node, decide) {

@@ -16,7 +16,7 @@ export type Decide = (current: Lease | undefined, clock: RegistryClock) => Lease
 
 /** The store for the leases of one topology. `change` rejects with `store_unavailable` if the store cannot be reached. */
 export interface LeaseStore {
-  /** Reads all leases and the clock. */
+  /** Reads all leases and the clock. It includes those that this call deletes, so that their expiry is logged. */
   read(signal: AbortSignal): Promise<StoredLeases>
   /** Changes one lease atomically, as `decide` says. An error that `decide` throws goes to the caller. */
   change(node: string, decide: Decide): Promise<LeaseChange>

@@ -18,13 +18,17 @@ function setUp(t: TestContext, web: object) {
   const storage = createStorage()
   const queries = t.mock.method(storage.sql, 'exec').mock
 
-  async function call(method: string, path: string, body?: object) {
+  function construct(): RegistryObject {
     const env = { ROLLCALL_CONFIG: JSON.stringify({ auth: 'none', topologies: { web } }) }
+    return new RegistryObject({ storage, id: { name: 'web' } }, env)
+  }
+
+  async function call(method: string, path: string, body?: object) {
     const request = new Request(`http://function.test/v1/topologies/web/${path}`, {
       method,
       body: JSON.stringify(body),
     })
-    return await (await new RegistryObject({ storage }, env).fetch(request)).json()
+    return await (await construct().fetch(request)).json()
   }
 
   /** Renews the lease of A every 10 s, and returns the revisions. */
@@ -38,7 +42,12 @@ function setUp(t: TestContext, web: object) {
   }
 
   const count = (text: string) => logged.filter((line) => line.includes(text)).length
-  return { call, run, list, queries, count }
+  const savedKeys = () =>
+    storage.sql
+      .exec('SELECT key FROM saved')
+      .toArray()
+      .map(({ key }) => key)
+  return { call, run, list, queries, count, savedKeys, alarm: () => construct().alarm() }
 }
 
 describe('a Durable Object that restarts for each request', () => {
@@ -85,5 +94,37 @@ describe('a Durable Object that restarts for each request', () => {
     const { run, count } = setUp(t, { sources: [REGISTRY, HTTP] })
     await run(180, { version: '1', connected: 0, expected: 1, missing: [{ node: B, unexpected: true }] })
     assert.deepEqual([count('metrics'), count('cluster_degraded')], [3, 3])
+  })
+
+  it('logs a fault, an expiry and the recovery once each, and keeps no row for them afterwards', async (t) => {
+    const { call, run, count, savedKeys, alarm } = setUp(t, { sources: [REGISTRY] })
+    const alone = { version: '1', connected: 0, expected: 0 }
+    await run(60, alone)
+    const atRest = savedKeys()
+    await call('PUT', `members/${B}`, { id: '1' })
+    await run(20, { ...alone, expected: 1, missing: [{ node: B, unexpected: true }] })
+    await run(30, alone)
+    t.mock.timers.tick(10_000)
+    await alarm()
+    await run(240, alone)
+    const types = ['node_registered', 'health_degraded', 'node_expired', 'health_recovered']
+    assert.deepEqual(types.map(count), [2, 1, 1, 1])
+    assert.deepEqual(savedKeys(), atRest)
+  })
+
+  it('logs the expiry of its last node from the alarm', async (t) => {
+    const { run, count, alarm } = setUp(t, { sources: [REGISTRY] })
+    await run(10)
+    t.mock.timers.tick(120_000)
+    await alarm()
+    assert.equal(count(String.raw`\"topology\":\"web\",\"node\":\"a@h\",\"type\":\"node_expired`), 1)
+  })
+
+  it('logs an expiry that is long past when the next request comes', async (t) => {
+    const { call, run, count } = setUp(t, { sources: [REGISTRY] })
+    await run(10)
+    t.mock.timers.tick(100_000)
+    await call('PUT', `members/${B}`, { id: '1' })
+    assert.equal(count('node_expired'), 1)
   })
 })
