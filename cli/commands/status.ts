@@ -33,7 +33,7 @@ import { readReport, readStatus, requestReport } from '../shared/running-agent.t
 import { printableJson } from '../../core/common/excerpt.ts'
 import { describeMesh } from './describe-mesh.ts'
 import { functionStatus } from './function-status.ts'
-import { defaultFunctionUrl } from './function-url.ts'
+import { defaultFunctionUrl } from '../shared/function-url.ts'
 
 // Together with the sources, these fit on one screen. `--json` has everything.
 const MAX_CONNECTED = 5

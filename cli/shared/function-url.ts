@@ -3,9 +3,9 @@
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { connect } from 'node:net'
-import { findCommandConfig, readCommandConfig } from '../shared/read-config.ts'
-import { listDefaultSockets } from '../shared/find-control.ts'
-import { isFunctionConfig } from '../shared/function-config.ts'
+import { findCommandConfig, readCommandConfig } from './read-config.ts'
+import { listDefaultSockets } from './find-control.ts'
+import { isFunctionConfig } from './function-config.ts'
 
 /** The value of ROLLCALL_URL, unless there is an agent's config or socket. */
 export async function defaultFunctionUrl(file: string): Promise<string | undefined> {
