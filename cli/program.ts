@@ -153,7 +153,12 @@ function createProgram(exit: (code: number) => void): Command {
     )
     .option(...state)
     .option(...json)
-  command('doctor', 'check the config, the agent, the sources and the nodes; changes nothing').option(...json)
+  command('doctor', 'check the config, the agent, the sources and the nodes; changes nothing')
+    .option(
+      '--url <url>',
+      'also check this discovery function, as status does (default without an agent: ROLLCALL_URL)',
+    )
+    .option(...json)
   command('status', 'print the state of the running agent, or the health of a discovery function')
     .addOption(
       new Option(

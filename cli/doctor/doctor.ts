@@ -1,6 +1,8 @@
 // `rollcall doctor`: finds out why a node is not connected, and changes nothing. The checks run in groups, each printed as it finishes: config, agent,
 // then for a sidecar the local node, sources and peers, or for a controller the sources and every listed node. Nodes are probed over short-lived hidden
 // connections (node.ts). agent/docs/troubleshooting.md lists the results, and tests reproduce each of them.
+// Wherever `status` would ask a deployed discovery function, its health is the last group.
+import { existsSync } from 'node:fs'
 import { styleText } from 'node:util'
 import { type Config, isController, controllerOf } from '../../core/config/config.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
@@ -9,12 +11,14 @@ import { isLongName } from '../../beam/name-kind.ts'
 import { unnamedIn } from '../../agent/state/facts.ts'
 import { findControl } from '../shared/find-control.ts'
 import { isFunctionConfig } from '../shared/function-config.ts'
+import { defaultFunctionUrl } from '../shared/function-url.ts'
 import { type CommonOptions, loadNodeConfig } from '../shared/load-config.ts'
 import { printJson, printLines } from '../shared/print.ts'
-import { readCommandConfig } from '../shared/read-config.ts'
+import { findCommandConfig, readCommandConfig } from '../shared/read-config.ts'
 import { readStatus } from '../shared/running-agent.ts'
 import { checkAgent } from './agent.ts'
 import { type CheckContext, type CheckResult, failed, passed, warned } from './check.ts'
+import { checkDeployedFunction } from './deployed-function.ts'
 import { checkFunction } from './function.ts'
 import { checkListedNodes } from './listed-nodes.ts'
 import { checkNode } from './node.ts'
@@ -24,16 +28,24 @@ import { describeStart, type StartHelp } from './start-help.ts'
 
 /** The results of one group of checks. */
 interface CheckGroup {
-  readonly group: 'config' | 'agent' | 'node' | 'sources' | 'peers' | 'nodes'
+  readonly group: 'config' | 'agent' | 'node' | 'sources' | 'peers' | 'nodes' | 'function'
   readonly results: readonly CheckResult[]
   /** How to start the nodes that cannot join a cluster as they are. */
   readonly start?: StartHelp | undefined
 }
 
+interface DoctorOptions extends CommonOptions {
+  /** The URL of a deployed discovery function. */
+  readonly url?: string | undefined
+}
+
+const NO_URL = warned(
+  'The nodes were not checked, because only the running function has their reports. Pass --url URL, or set ROLLCALL_URL.',
+)
 const SIGNS = { ok: ['√', 'green'], warning: ['!', 'yellow'], error: ['×', 'red'] } as const
 
 /** Prints the results of all checks. Returns 1 if any is an error. */
-export async function doctor(options: CommonOptions): Promise<number> {
+export async function doctor(options: DoctorOptions): Promise<number> {
   const groups: CheckGroup[] = []
   for await (const found of runChecks(options, showProgress)) {
     groups.push(found)
@@ -49,14 +61,28 @@ export async function doctor(options: CommonOptions): Promise<number> {
 
 /** Runs the checks, and yields each group when it is done. `onProgress` is told what is checked next. */
 export async function* runChecks(
-  options: CommonOptions,
+  options: DoctorOptions,
   onProgress: (what: string) => void,
 ): AsyncGenerator<CheckGroup> {
+  const { config: file } = options
+  // The config's own check reports a file that cannot be read.
+  const url = options.url ?? (await defaultFunctionUrl(file).catch(() => undefined))
+  const hasOnlyUrl = options.url !== undefined && file === findCommandConfig() && !existsSync(file)
+  if (!hasOnlyUrl) yield* checkSetup({ ...options, url }, onProgress)
+  if (url === undefined) return
+  onProgress('querying the discovery function')
+  const origin = options.url === undefined ? 'ROLLCALL_URL' : '--url'
+  yield { group: 'function', results: await checkDeployedFunction(url, origin) }
+}
+
+/** Checks the config, and what it describes. */
+async function* checkSetup(options: DoctorOptions, onProgress: (what: string) => void): AsyncGenerator<CheckGroup> {
   let opened: Awaited<ReturnType<typeof loadNodeConfig>>
   try {
     const raw = await readCommandConfig(options.config)
     if (isFunctionConfig(raw, process.env)) {
       yield* checkFunction(raw, options)
+      if (options.url === undefined) yield { group: 'nodes', results: [NO_URL] }
       return
     }
     opened = await loadNodeConfig({ logLevel: 'silent', ...options })

@@ -3,7 +3,7 @@
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import type { ErrorInfo } from '../../core/common/error.ts'
 import { functionWarnings } from '../config/function-warnings.ts'
-import { ASK_THE_FUNCTION, sourceKindsOf } from '../shared/function-config.ts'
+import { sourceKindsOf } from '../shared/function-config.ts'
 import { type CommonOptions, loadConfig } from '../shared/load-config.ts'
 import { queryTopologies } from '../shared/query-sources.ts'
 import { findOverride } from '../shared/read-config.ts'
@@ -11,15 +11,8 @@ import { attempt, type CheckResult, failed, failedWith, passed, warned } from '.
 import { describeObservation } from './sources.ts'
 
 interface FunctionChecks {
-  readonly group: 'config' | 'sources' | 'nodes'
+  readonly group: 'config' | 'sources'
   readonly results: readonly CheckResult[]
-}
-
-const NODES: FunctionChecks = {
-  group: 'nodes',
-  results: [
-    warned(`The nodes were not checked, because only the running function has their reports. ${ASK_THE_FUNCTION}`),
-  ],
 }
 
 /** Runs the checks, and yields each group when it is done. `raw` is the content of the config file. */
@@ -33,7 +26,6 @@ export async function* checkFunction(raw: unknown, options: CommonOptions): Asyn
     const skipped = warned(`The sources were not queried. To query them, set ${unset.join(', ')}.`)
     yield await describeConfig(file, functionWarnings({ topologies, auth, cors, log }, raw, file))
     yield { group: 'sources', results: [skipped] }
-    yield NODES
     return
   }
   let opened: Awaited<ReturnType<typeof loadConfig>>
@@ -46,7 +38,6 @@ export async function* checkFunction(raw: unknown, options: CommonOptions): Asyn
   yield await describeConfig(file, opened.config.warnings ?? [])
   const results = await attempt(() => checkSources(opened))
   if (results.length > 0) yield { group: 'sources', results }
-  yield NODES
 }
 
 /** A finding with the code `config` is an error: the function would not start. */

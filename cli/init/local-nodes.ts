@@ -14,7 +14,7 @@ import { configText } from './config-text.ts'
 import { CONFIG, type InitOutput } from './output.ts'
 
 const HOST = 'localhost'
-const NEEDS_COOKIE = 'These nodes rejected the cookie. Set RELEASE_COOKIE to their cookie.'
+const NEEDS_COOKIE = 'These nodes rejected the cookie. RELEASE_COOKIE must have their cookie.'
 
 /** A config for the nodes that run on this machine: those with the same host and the same cookie. */
 export async function localFiles(

@@ -5,8 +5,10 @@ import { functionSourceSchemas } from '../../core/config/function-config.ts'
 import { awsSources } from '../../core/sources/aws-sources.ts'
 
 /** What to do instead of a command that needs an agent. */
-export const ASK_THE_FUNCTION =
-  'To see whether its cluster is connected, run rollcall status --url URL, or set ROLLCALL_URL.'
+export function adviseStatus(env: NodeJS.ProcessEnv): string {
+  const command = env['ROLLCALL_URL']?.trim() ? 'rollcall status' : 'rollcall status --url URL, or set ROLLCALL_URL'
+  return `To see whether its cluster is connected, run ${command}.`
+}
 
 // `rollcall serve` can also query PostgreSQL.
 const KINDS = new Set([...Object.keys(functionSourceSchemas), ...Object.keys(awsSources), 'postgres'])

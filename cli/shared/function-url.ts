@@ -1,5 +1,5 @@
-// Decides whether a plain `rollcall status` asks the discovery function at ROLLCALL_URL. A node's environment has that
-// variable too, so wherever an agent may be meant, the command must not report the function's health in its place.
+// Decides whether a plain `status` or `doctor` asks the discovery function at ROLLCALL_URL. A node's environment has
+// that variable too, so wherever an agent may be meant, the command must not report the function's health in its place.
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { connect } from 'node:net'

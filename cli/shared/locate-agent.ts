@@ -8,7 +8,7 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import { findSelf } from '../../agent/config/node-name.ts'
 import { parseConfigForControl } from '../../agent/config/read.ts'
 import { findControl, listDefaultSockets } from './find-control.ts'
-import { ASK_THE_FUNCTION, isFunctionConfig } from './function-config.ts'
+import { adviseStatus, isFunctionConfig } from './function-config.ts'
 import { type CommonOptions, digestOf } from './load-config.ts'
 import { readCommandConfig } from './read-config.ts'
 import { type AgentLocation, readStatus } from './running-agent.ts'
@@ -19,7 +19,7 @@ export async function locateAgent({ config: file }: CommonOptions): Promise<Agen
   const raw = await readCommandConfig(file)
   if (isFunctionConfig(raw, env)) {
     const fact = `${file} has no distribution, so it configures a discovery function, which has no agent.`
-    throw new RollcallError('config', `${fact} ${ASK_THE_FUNCTION}`)
+    throw new RollcallError('config', `${fact} ${adviseStatus(env)}`)
   }
   const config = parseConfigForControl(raw, { file, env })
   const location = { config, file, digest: digestOf(raw) }

@@ -136,7 +136,7 @@ async function regionOf({ region }: AwsOptions, env: MetadataEnvironment, contex
   const configured = region || env['AWS_REGION'] || env['AWS_DEFAULT_REGION']
   const found = configured || (await ownRegion(env, context))
   if (isRegion(found)) return found
-  throw noRegion(`Invalid AWS region ${excerpt(found)}`)
+  throw new RollcallError('no_region', `Invalid AWS region ${excerpt(found)}. Correct region or AWS_REGION.`)
 }
 
 async function ownRegion(env: MetadataEnvironment, context: SourceContext): Promise<string> {
@@ -145,12 +145,9 @@ async function ownRegion(env: MetadataEnvironment, context: SourceContext): Prom
     return (await metadata('placement/region')) ?? ''
   } catch (cause) {
     if (!(cause instanceof RollcallError)) throw cause
-    throw noRegion(`No AWS region is set. ${factOf(cause.message)}`, { cause })
+    const message = `No AWS region is set. ${factOf(cause.message)}. Set region or AWS_REGION.`
+    throw new RollcallError('no_region', message, { cause })
   }
-}
-
-function noRegion(problem: string, options: { cause?: unknown } = {}): RollcallError {
-  return new RollcallError('no_region', `${problem}. Set region or AWS_REGION.`, options)
 }
 
 interface HandlerOptions {

@@ -70,6 +70,19 @@ it("in the app's directory, a command names the function's directories, and pick
   }
 })
 
+it('without a config, doctor checks the function, and needs no config only if --url names it', async (t) => {
+  const [cwd, url] = await Promise.all([directoryWith(t, APP), serveFunction(t)])
+  const ended = await Promise.all([
+    runCli(['doctor', '--url', url], { cwd }),
+    runCli(['doctor'], { cwd, env: { ROLLCALL_URL: url } }),
+  ])
+  for (const { stdout } of ended) assert.match(stdout, /! web is unknown: .*No node is registered/)
+  assert.deepEqual(
+    ended.map(({ code }) => code),
+    [0, 1],
+  )
+})
+
 describe('status with ROLLCALL_URL', { concurrency: 2 }, () => {
   for (const [place, files] of Object.entries({ 'a project': WITH_FILE, 'an old one': WITH_VARIABLE, 'an app': APP })) {
     it(`asks that function in ${place}, and says so`, async (t) => {

@@ -101,7 +101,7 @@ describe('status --url', () => {
 
 describe("beside a function's config", () => {
   async function write(t: TestContext, ...sources: object[]): Promise<{ config: string }> {
-    for (const name of ['ROLLCALL_NODE', 'RELEASE_NODE']) setVariable(t, name, '')
+    for (const name of ['ROLLCALL_NODE', 'RELEASE_NODE', 'ROLLCALL_URL']) setVariable(t, name, '')
     return {
       config: join(await directoryWith(t, { 'rollcall.yaml': { topologies: { web: { sources } } } }), 'rollcall.yaml'),
     }
@@ -115,9 +115,40 @@ describe("beside a function's config", () => {
     const options = await write(t, { registry: {} }, { static: { nodes: ['a@h'] } })
     const [code, text] = await captureOutput(t, () => doctor(options))
     assert.equal(code, 0)
-    assert.match(text, /discovery function.*web\/static lists 1 member.*! The nodes were not checked.*status --url/s)
+    assert.match(text, /discovery function.*web\/static lists 1 member.*! The nodes were not checked.*--url URL/s)
     const invalid = await write(t, { registry: { ttl: 'soon' } })
     assert.match((await captureOutput(t, () => doctor(invalid))).join(), /^1,.*ttl/s)
+  })
+
+  it('no command advises setting ROLLCALL_URL if it is set', async (t) => {
+    const options = await write(t, { registry: {} })
+    setVariable(t, 'ROLLCALL_URL', (await serve(t)).url)
+    await assert.rejects(status({ ...options, mesh: true }), { message: /run rollcall status\.$/ })
+    assert.doesNotMatch((await captureOutput(t, () => doctor(options))).join(), /set ROLLCALL_URL/i)
+  })
+
+  it('doctor warns of the node that is out and the cause, and of an unknown health, and exits with 0', async (t) => {
+    const options = await write(t, { static: { nodes: ['a@h'] } })
+    const { url, report } = await serve(t)
+    setVariable(t, 'ROLLCALL_URL', url)
+    const check = async () => (await captureOutput(t, () => doctor(options))).join()
+    await report(WHOLE)
+    assert.match(await check(), /^0,.*√ web is connected.*! jobs is unknown: No report .*job@h/s)
+    const wiring = apart([[NODES[29]]], { code: 'cookie_rejected', unexpected: true })
+    for (let round = 0; round < 2; round++) await report(wiring)
+    assert.match(await check(), /^0,.*! web is degraded: app@n30 is out .*cookie_rejected/s)
+  })
+
+  it('doctor only warns if it cannot ask the function', async (t) => {
+    const options = await write(t, { static: { nodes: ['a@h'] } })
+    const { url } = await serve(t)
+    setVariable(t, 'ROLLCALL_TOKEN', 'another-token')
+    for (const [given, code] of Object.entries({ [url]: 'unauthenticated', 'no URL': 'usage' })) {
+      setVariable(t, 'ROLLCALL_URL', given)
+      const [exitCode, json] = await captureOutput(t, () => doctor({ ...options, json: true }))
+      const { group, status: result, code: found } = JSON.parse(json).checks.at(-1)
+      assert.deepEqual([exitCode, group, result, found], [0, 'function', 'warning', code])
+    }
   })
 
   it('doctor does not need the variables of the deployed function', async (t) => {
