@@ -3,17 +3,14 @@ import type { Config } from '../core/config/config.ts'
 import { RollcallError } from '../core/common/error.ts'
 import { joinMessages } from '../core/common/excerpt.ts'
 import { plan } from '../core/plan/plan.ts'
-import { describeDuration } from '../core/schema/duration.ts'
 import { systemClock } from '../runtime/clock.ts'
 import { backoffMs } from '../core/common/backoff.ts'
 import type { Log } from '../runtime/log.ts'
 import { assembleLoop } from './loop.ts'
-import type { AgentPlan } from './state/agent-plan.ts'
 import { awaitingLookups } from './run/await-lookups.ts'
 import { type AgentFailure, DISCOVER_TIMEOUT_MS, type Discovery } from './run/discover.ts'
+import { reportDownSources, reportSilentMajority, withLastingFaultsAsErrors } from './run/round-errors.ts'
 import type { HostSeams } from './seams.ts'
-import { listWithCodes } from './state/formation.ts'
-import type { Snapshot } from './state/snapshot.ts'
 import { whyRoundFailed } from './state/verdicts.ts'
 
 /** The time limit of a scheduled round. It must end before the next minute's round begins: a node accepts only one connection for each name. */
@@ -24,8 +21,6 @@ const BACKOFF = { baseMs: 500, maxMs: 8_000, clock: systemClock }
 const MIN_ATTEMPT_MS = 5_000
 // The share of a round for which its dials wait for the lookups. By default that is a source's timeout of 5 s.
 const LOOKUP_SHARE = 1 / 6
-// A service retries these within seconds, and reports its recovery. After a round they last until the next one, which cannot know of them.
-const LASTING_FAULTS = new Set<unknown>(['registration_failed', 'state_not_written'])
 
 /**
  * Runs an agent for one round: it queries the sources, plans and dials. Throws `not_formed` with the causes if the node has not joined its cluster
@@ -81,63 +76,5 @@ async function attemptRound(config: Config, seams: HostSeams & { log: Log }, tim
     return discovery
   } finally {
     await stop()
-  }
-}
-
-/**
- * Hosts that are off must not fail each round, and state/warnings.ts warns about each of them. But the other side of a
- * partition looks the same, so a round that reaches only a minority logs an error.
- */
-function reportSilentMajority({ outsiders, members, role }: Snapshot, log: Log): void {
-  // After a scale-down, the hosts of delisted nodes may be gone.
-  const silent = outsiders.filter(({ name, reach }) => reach === 'silent' && (members.get(name)?.isListed ?? true))
-  const present = [...members.values()].filter(({ state }) => state === 'connected' || state === 'not_chosen')
-  const own = role.kind === 'node' ? 1 : 0
-  if (silent.length <= present.length + own) return
-  const fact = `The cluster may be split. No reply from most listed nodes: ${listWithCodes(silent)}.`
-  log.error({ code: 'not_connected' }, `${fact} Check the network and the firewall, and delist any node that is gone.`)
-}
-
-/** Cron jobs log only errors, so that a mail means that someone has to act. */
-function withLastingFaultsAsErrors(log: Log): Log {
-  return {
-    debug: (fields, message) => log.debug(fields, message),
-    info: (fields, message) => log.info(fields, message),
-    warn: (fields: { type?: unknown }, message) =>
-      log[LASTING_FAULTS.has(fields.type) ? 'error' : 'warn'](fields, message),
-    error: (fields, message) => log.error(fields, message),
-  }
-}
-
-interface FinishedRound {
-  readonly config: Config
-  readonly log: Log
-  readonly now: number
-  readonly plan: AgentPlan | undefined
-  /** Whether to skip the sources that have never responded. */
-  readonly skipsUnknown: boolean
-}
-
-/**
- * Logs an error for each source that has been down for longer than `policy.stale`, or for an unknown time. The known nodes stay connected, so nothing
- * else shows that new ones are no longer found.
- */
-function reportDownSources({ errors }: Discovery, { config, log, now, plan, skipsUnknown }: FinishedRound): void {
-  for (const { topology, source, code, message } of errors) {
-    if (topology === undefined || source === undefined) continue
-    const { answeredAt, outcome, error } = plan?.state.topologies[topology]?.sources[source] ?? {}
-    // A discovery function has responded without one of its sources. It has already waited for its own `stale`.
-    if (outcome === 'partial' && error !== undefined) {
-      log.error({ topology, source, code }, `The ${source} source may not find all nodes. ${message}`)
-      continue
-    }
-    const downMs = now - (answeredAt ?? -Infinity)
-    if (downMs <= (config.topologies[topology]?.policy.stale ?? 0) || (answeredAt === undefined && skipsUnknown))
-      continue
-    const duration =
-      answeredAt === undefined
-        ? 'is down, and no earlier response is known'
-        : `has been down for ${describeDuration(downMs)}`
-    log.error({ topology, source, code }, `The ${source} source ${duration}, so it finds no new nodes. ${message}`)
   }
 }

@@ -1,0 +1,73 @@
+// What a single round logs as an error although it does not fail. A cron job logs only errors, and cron mails them, so
+// each must be something that no later run can repair.
+import type { Config } from '../../core/config/config.ts'
+import { describeDuration } from '../../core/schema/duration.ts'
+import type { Log } from '../../runtime/log.ts'
+import type { AgentPlan } from '../state/agent-plan.ts'
+import { listWithCodes } from '../state/formation.ts'
+import type { Snapshot } from '../state/snapshot.ts'
+import type { Discovery } from './discover.ts'
+
+// A service retries these within seconds, and reports its recovery. After a round they last until the next one, which cannot know of them.
+const LASTING_FAULTS = new Set<unknown>(['registration_failed', 'state_not_written'])
+
+/**
+ * Hosts that are off must not fail each round, and state/warnings.ts warns about each of them. But the other side of a
+ * partition looks the same, so a round that reaches only a minority logs an error.
+ */
+export function reportSilentMajority({ outsiders, members, role }: Snapshot, log: Log): void {
+  // After a scale-down, the hosts of delisted nodes may be gone.
+  const silent = outsiders.filter(({ name, reach }) => reach === 'silent' && (members.get(name)?.isListed ?? true))
+  const present = [...members.values()].filter(({ state }) => state === 'connected' || state === 'not_chosen')
+  const own = role.kind === 'node' ? 1 : 0
+  if (silent.length <= present.length + own) return
+  const fact = `The cluster may be split. No reply from most listed nodes: ${listWithCodes(silent)}.`
+  log.error({ code: 'not_connected' }, `${fact} Check the network and the firewall, and delist any node that is gone.`)
+}
+
+/** Cron jobs log only errors, so that a mail means that someone has to act. */
+export function withLastingFaultsAsErrors(log: Log): Log {
+  return {
+    debug: (fields, message) => log.debug(fields, message),
+    info: (fields, message) => log.info(fields, message),
+    warn: (fields: { type?: unknown }, message) =>
+      log[LASTING_FAULTS.has(fields.type) ? 'error' : 'warn'](fields, message),
+    error: (fields, message) => log.error(fields, message),
+  }
+}
+
+interface FinishedRound {
+  readonly config: Config
+  readonly log: Log
+  readonly now: number
+  readonly plan: AgentPlan | undefined
+  /** Whether to skip the sources that have never responded. */
+  readonly skipsUnknown: boolean
+}
+
+/**
+ * Logs an error for each source that has been down for longer than `policy.stale`, or for an unknown time. The known nodes stay connected, so nothing
+ * else shows that new ones are no longer found.
+ */
+export function reportDownSources(
+  { errors }: Discovery,
+  { config, log, now, plan, skipsUnknown }: FinishedRound,
+): void {
+  for (const { topology, source, code, message } of errors) {
+    if (topology === undefined || source === undefined) continue
+    const { answeredAt, outcome, error } = plan?.state.topologies[topology]?.sources[source] ?? {}
+    // A discovery function has responded without one of its sources. It has already waited for its own `stale`.
+    if (outcome === 'partial' && error !== undefined) {
+      log.error({ topology, source, code }, `The ${source} source may not find all nodes. ${message}`)
+      continue
+    }
+    const downMs = now - (answeredAt ?? -Infinity)
+    if (downMs <= (config.topologies[topology]?.policy.stale ?? 0) || (answeredAt === undefined && skipsUnknown))
+      continue
+    const duration =
+      answeredAt === undefined
+        ? 'is down, and no earlier response is known'
+        : `has been down for ${describeDuration(downMs)}`
+    log.error({ topology, source, code }, `The ${source} source ${duration}, so it finds no new nodes. ${message}`)
+  }
+}
