@@ -3,13 +3,19 @@ import type { Config } from '../core/config/config.ts'
 import { RollcallError } from '../core/common/error.ts'
 import { joinMessages } from '../core/common/excerpt.ts'
 import { plan } from '../core/plan/plan.ts'
+import type { State } from '../core/plan/state.ts'
 import { systemClock } from '../runtime/clock.ts'
 import { backoffMs } from '../core/common/backoff.ts'
 import type { Log } from '../runtime/log.ts'
 import { assembleLoop } from './loop.ts'
 import { awaitingLookups } from './run/await-lookups.ts'
 import { type AgentFailure, DISCOVER_TIMEOUT_MS, type Discovery } from './run/discover.ts'
-import { reportDownSources, reportSilentMajority, withLastingFaultsAsErrors } from './run/round-errors.ts'
+import {
+  reportDownSources,
+  reportEmptyLists,
+  reportSilentMajority,
+  withLastingFaultsAsErrors,
+} from './run/round-errors.ts'
 import type { HostSeams } from './seams.ts'
 import { whyRoundFailed } from './state/verdicts.ts'
 
@@ -53,10 +59,15 @@ function nameInUse({ errors }: Discovery): AgentFailure | undefined {
 
 async function attemptRound(config: Config, seams: HostSeams & { log: Log }, timeoutMs: number): Promise<Discovery> {
   const { log } = seams
+  const makePlan = awaitingLookups(seams.plan ?? plan, timeoutMs * LOOKUP_SHARE)
+  let start: { state: State | undefined } | undefined
   const { view, discover, stop } = assembleLoop(config, {
     ...seams,
     log: withLastingFaultsAsErrors(log),
-    plan: awaitingLookups(seams.plan ?? plan, timeoutMs * LOOKUP_SHARE),
+    plan(state, input) {
+      start ??= { state: state ?? undefined }
+      return makePlan(state, input)
+    },
   })
   try {
     const discovery = await discover({ timeoutMs })
@@ -73,6 +84,7 @@ async function attemptRound(config: Config, seams: HostSeams & { log: Log }, tim
     })
     if (failure !== undefined) throw new RollcallError('not_formed', failure)
     reportSilentMajority(snapshot, log)
+    reportEmptyLists(snapshot, { config, log, earlier: start?.state })
     return discovery
   } finally {
     await stop()

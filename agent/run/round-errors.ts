@@ -1,6 +1,8 @@
 // What a single round logs as an error although it does not fail. A cron job logs only errors, and cron mails them, so
 // each must be something that no later run can repair.
 import type { Config } from '../../core/config/config.ts'
+import { joinMessages } from '../../core/common/excerpt.ts'
+import { ownEntry, type SourceState, type State } from '../../core/plan/state.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { AgentPlan } from '../state/agent-plan.ts'
@@ -9,7 +11,9 @@ import type { Snapshot } from '../state/snapshot.ts'
 import type { Discovery } from './discover.ts'
 
 // A service retries these within seconds, and reports its recovery. After a round they last until the next one, which cannot know of them.
-const LASTING_FAULTS = new Set<unknown>(['registration_failed', 'state_not_written'])
+const LASTING_FAULTS = new Set<unknown>(['registration_failed', 'state_not_written', 'lease_too_short'])
+// The codes with which a function, an HTTP API, AWS or PostgreSQL refuses the credentials.
+const REFUSED = /^(unauthenticated|(\w+_)?forbidden|http_40[13]|credentials_refused|postgres_refused)$/
 
 /**
  * Hosts that are off must not fail each round, and state/warnings.ts warns about each of them. But the other side of a
@@ -25,13 +29,13 @@ export function reportSilentMajority({ outsiders, members, role }: Snapshot, log
   log.error({ code: 'not_connected' }, `${fact} Check the network and the firewall, and delist any node that is gone.`)
 }
 
-/** Cron jobs log only errors, so that a mail means that someone has to act. */
+/** Raises the level of the warnings that last until someone acts. */
 export function withLastingFaultsAsErrors(log: Log): Log {
   return {
     debug: (fields, message) => log.debug(fields, message),
     info: (fields, message) => log.info(fields, message),
-    warn: (fields: { type?: unknown }, message) =>
-      log[LASTING_FAULTS.has(fields.type) ? 'error' : 'warn'](fields, message),
+    warn: (fields: { type?: unknown; code?: unknown }, message) =>
+      log[LASTING_FAULTS.has(fields.type ?? fields.code) ? 'error' : 'warn'](fields, message),
     error: (fields, message) => log.error(fields, message),
   }
 }
@@ -46,8 +50,8 @@ interface FinishedRound {
 }
 
 /**
- * Logs an error for each source that has been down for longer than `policy.stale`, or for an unknown time. The known nodes stay connected, so nothing
- * else shows that new ones are no longer found.
+ * Logs an error for each source that refuses the credentials, or has been down for longer than `policy.stale` or for an
+ * unknown time. The known nodes stay connected, so nothing else shows that new ones are no longer found.
  */
 export function reportDownSources(
   { errors }: Discovery,
@@ -61,13 +65,50 @@ export function reportDownSources(
       log.error({ topology, source, code }, `The ${source} source may not find all nodes. ${message}`)
       continue
     }
-    const downMs = now - (answeredAt ?? -Infinity)
-    if (downMs <= (config.topologies[topology]?.policy.stale ?? 0) || (answeredAt === undefined && skipsUnknown))
+    if (answeredAt === undefined && skipsUnknown) continue
+    if (REFUSED.test(code)) {
+      log.error(
+        { topology, source, code },
+        `The ${source} source is denied access, so it finds no new nodes. ${message}`,
+      )
       continue
+    }
+    const downMs = now - (answeredAt ?? -Infinity)
+    if (downMs <= (config.topologies[topology]?.policy.stale ?? 0)) continue
     const duration =
       answeredAt === undefined
         ? 'is down, and no earlier response is known'
         : `has been down for ${describeDuration(downMs)}`
     log.error({ topology, source, code }, `The ${source} source ${duration}, so it finds no new nodes. ${message}`)
   }
+}
+
+/**
+ * Logs an error for each topology whose sources list nobody. A new node can be unlisted for a moment, so a job with a
+ * state file waits for a second run. `earlier` is the state that this run has started with.
+ */
+export function reportEmptyLists(
+  { plan }: Snapshot,
+  { config, log, earlier }: { config: Config; log: Log; earlier: State | undefined },
+): void {
+  for (const [topology, { policy }] of Object.entries(config.topologies)) {
+    const sources = sourcesIn(plan?.state, topology)
+    if (policy.minPeers === 0 || !listNobody(sources)) continue
+    if (config.agent.state !== undefined && !listNobody(sourcesIn(earlier, topology))) continue
+    const reasons = sources.flatMap(([id, { reason }]) => (reason ? `The ${id} source says: ${reason}` : []))
+    const advice = "Check each source's name or filter. If the app may have no nodes, set minPeers: 0."
+    const message = joinMessages([`The sources of ${topology} list no node.`, ...reasons, advice])
+    log.error({ topology, code: 'source_empty' }, message)
+  }
+}
+
+function sourcesIn(state: State | undefined, topology: string): [string, SourceState][] {
+  return Object.entries(ownEntry(state?.topologies ?? {}, topology)?.sources ?? {})
+}
+
+/** A source that fails has its own error, and one that listens may hear no node in a single round. */
+function listNobody(sources: readonly [string, SourceState][]): boolean {
+  const isEmpty = ([, { outcome = 'failed', listed, listens }]: [string, SourceState]) =>
+    outcome !== 'failed' && !listens && listed.length === 0
+  return sources.length > 0 && sources.every(isEmpty)
 }

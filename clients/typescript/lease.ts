@@ -24,6 +24,8 @@ export interface LeaseKeeper {
   renewEarly(signal: AbortSignal): Promise<void>
   /** Checks in a listing whether another instance of the node holds the lease now. */
   checkHolder(listing: Listing): void
+  /** The TTL of the last lease that was granted, in ms. Undefined before the first. */
+  grantedMs(): number | undefined
   /** Whether the function refuses this node's registration until a config changes. */
   isRefused(): boolean
   /** The warning while another running node has this name. */
@@ -218,6 +220,7 @@ export function createLeaseKeeper({
 
   return {
     announce,
+    grantedMs: () => (registeredAt === undefined ? undefined : grantedMs),
     isRefused: () => failing === 'no_registry' || failing === 'verb_forbidden',
     notice: () => duplicate && { kind: 'warning', code: 'duplicate_name', message: duplicateMessage },
 

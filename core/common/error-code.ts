@@ -10,6 +10,7 @@ export type ErrorCode =
   | 'address_without_node'
   | 'members_skipped'
   | 'outside_hosts'
+  | 'lease_too_short'
   // The agent and its node
   | 'config'
   | 'duration_without_unit'

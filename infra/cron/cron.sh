@@ -42,6 +42,8 @@ still_listed() {
   fi
 }
 
+lists_nobody() { call "$topology/members" >/dev/null 2>&1 && ! grep -q '^member ' response.txt; }
+
 is_listed() { grep -qF "member $1 " response.txt; }
 
 # This fails if the node is down, so a dead node is not registered.
@@ -50,6 +52,10 @@ if [ "${REGISTER:-yes}" != no ]; then
   # Each start of the node needs its own id, because the registry refuses one that has deregistered.
   creation=$(bin/app rpc 'IO.puts(:erlang.system_info(:creation))')
   call -X PUT "$topology/members/$SELF" -d "{\"id\":\"cron-$creation\",\"ttlMs\":180000}"
+  ttl=$(sed -n 's/^ttl //p' response.txt)
+  if [ "${ttl:-180000}" -le 60000 ]; then
+    echo "The lease of $SELF ends before the next run. Set the ttl of the function's registry to 3m."
+  fi
 fi
 
 touch plan.txt # the last plan holds the state for the next
@@ -81,6 +87,11 @@ fi
 
 if grep -qE '^(connect|leave|formed no)' plan.txt; then connected=$(peers); fi
 wanted=$(sed -n 's/^peers //p' plan.txt)
+
+# A new node can be unlisted for a moment, so the first run is quiet. With minPeers: 0, an empty list is intended.
+if [ -z "$wanted" ] && [ -n "$state" ] && ! grep -q '^policy 0 ' plan.txt && lists_nobody; then
+  echo "The sources list no node. rollcall status --url gives each source's reason."
+fi
 
 # seen.txt has the peers that were once connected. Only those can be lost, unlike a listed host that has never run.
 touch seen.txt

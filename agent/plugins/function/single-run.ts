@@ -5,6 +5,7 @@ import { describeError } from '../../../core/common/error.ts'
 import type { HealthReport } from '../../../core/health/report.ts'
 import { memberNamed, type Observation } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
+import { describeDuration } from '../../../core/schema/duration.ts'
 import type { Client } from '../../../clients/typescript/client.ts'
 import type { SourceContext } from '../../../sources/source.ts'
 import { ONCE } from '../../../clients/typescript/lease.ts'
@@ -60,6 +61,15 @@ export function withOwnLeave(
   if (member?.status !== 'leaving' || member.id !== id) return observation
   const others = observation.updates?.filter((update) => update.member.node !== node) ?? []
   return { ...observation, updates: [...others, { at: now, member }] }
+}
+
+/** Warns if a lease that only lookups renew ends before the next one. Returns whether it has warned. */
+export function warnOfShortLease(ttlMs: number | undefined, { source, intervalMs = 0, log }: SourceContext): boolean {
+  if (ttlMs === undefined || ttlMs > intervalMs) return false
+  const fact = `This node's lease of ${describeDuration(ttlMs)} ends before its next renewal, in ${describeDuration(intervalMs)}.`
+  const advice = "Set the ttl of the function's registry, and register.ttl if you use it, to three intervals."
+  log.warn({ source, code: 'lease_too_short' }, `${fact} ${advice}`)
+  return true
 }
 
 /** The node's id, if a single run has registered it. */

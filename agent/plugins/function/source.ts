@@ -21,7 +21,13 @@ import { readTokenFile } from '../../../runtime/value-file.ts'
 import { createHostsFilter } from './hosts.ts'
 import { createLeaseKeeper, type LeaseKeeper, ONCE, withPreflight } from '../../../clients/typescript/lease.ts'
 import { createReporter, type Reporter } from './reporter.ts'
-import { type IncarnationContext, leaveEarlierLease, singleRunId, withOwnLeave } from './single-run.ts'
+import {
+  type IncarnationContext,
+  leaveEarlierLease,
+  singleRunId,
+  warnOfShortLease,
+  withOwnLeave,
+} from './single-run.ts'
 import { withDeadline } from '../../../runtime/with-timeout.ts'
 import { createRateLimiter, failureWaitMs } from '../../../sources/shared/rate-limit.ts'
 
@@ -67,6 +73,7 @@ export function createFunctionSource({
   let reporter: Reporter | undefined
   let id: string | undefined
   let singleId = ONCE
+  let hasWarned = false
 
   function read(listing: Listing, context: SourceContext): Observation {
     return applyHosts(observe(listing, context.source), listing, context)
@@ -127,6 +134,7 @@ export function createFunctionSource({
       if (keeper !== undefined && self !== undefined && id === undefined)
         singleId = await singleRunId(incarnation, { client, node: self, signal })
       const registered = await keeper?.announce(signal, { members: true })
+      if (id === undefined) hasWarned ||= warnOfShortLease(keeper?.grantedMs(), context)
       const observation = read(registered ?? (await client.members({ signal })), context)
       // An agent with `watch: false` has no other occasion.
       if (keeper === undefined || keeper.isRefused()) await reporting?.sendIfDue(signal)

@@ -5,13 +5,16 @@ import { describe, test, type TestContext } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { runRound } from '../../../agent/once.ts'
 import { once } from '../../../cli/commands/once.ts'
+import { RollcallError } from '../../../core/common/error.ts'
 import { parseConfig } from '../../../core/config/config.ts'
 import { remarksOf, upstreamNotice } from '../../../core/model/notice.ts'
+import { serve } from '../../../functions/node.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
 import { createFakeMesh } from '../../support/fakes.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 import { complete, createMemoryLog, createScripted, failing } from '../../support/scripted.ts'
+import { HANG_MS } from '../../support/until.ts'
 import { directoryWith, IDLE } from '../set-up.ts'
 
 test('`once` writes its state to the file of --state, else to that of the config', async (t) => {
@@ -118,6 +121,14 @@ describe('a round logs an error, which cron mails', () => {
     assert.deepEqual([await run(1, healthy), await run(1, down)], [[], []])
   })
 
+  test('at once for a source that refuses the credentials', async (t) => {
+    for (const code of ['unauthenticated', 'verb_forbidden', 'http_403', 'credentials_refused'] as const) {
+      const run = await createJob(t)
+      await run(0, healthy)
+      assert.match((await run(1, failing(new RollcallError(code, 'Check the token.')))).join(), /denied .*the token/)
+    }
+  })
+
   test('for a source that is down for an unknown time', async (t) => {
     const run = await createJob(t)
     assert.match((await run(0, down)).join(), /^The inventory source is down, and no earlier response is known/)
@@ -136,4 +147,55 @@ describe('a round logs an error, which cron mails', () => {
     }
     assert.deepEqual(await run(0, refused), ['cannot register this node'])
   })
+})
+
+describe('a round whose sources list nobody', () => {
+  const empty = async (context) => ({ ...(await complete()(context)), reason: 'no instance has the tag app=shpo' })
+
+  async function errorsOf(looks: (typeof empty)[], { state = undefined, policy = {} }): Promise<string[]> {
+    const web = { sources: [{ static: { nodes: [] } }], policy }
+    const config = parseConfig({ node: 'a@h', topologies: { web }, agent: { state } }, { file: 'test', env: {} })
+    const errors = []
+    for (const look of looks) {
+      const log = createMemoryLog()
+      const { source } = createScripted(look)
+      await runRound(config, { log, distribution: createFakeMesh('a@h'), loadSource: async () => source })
+      errors.push(log.lines.flatMap(({ level, message }) => (level === 'error' ? message : [])).join())
+    }
+    return errors
+  }
+
+  test("logs an error with the source's reason, from the second such run on", async (t) => {
+    const state = join(await directoryWith(t), 'state.json')
+    const errors = await errorsOf([empty, complete('a@h'), empty, empty], { state })
+    assert.deepEqual(errors.slice(0, 3), ['', '', ''])
+    assert.match(errors[3], /list no node.*app=shpo/)
+  })
+
+  test('does so at once without a state file, and never with minPeers: 0', async () => {
+    assert.match((await errorsOf([empty], {})).join(), /list no node/)
+    assert.deepEqual(await errorsOf([empty], { policy: { minPeers: 0 } }), [''])
+  })
+})
+
+test('a round logs an error if its lease ends before the next one, whether or not it asks for a ttl', async (t) => {
+  const topologies = {
+    short: { sources: [{ registry: { store: 'memory' } }] },
+    long: { sources: [{ registry: { store: 'memory', ttl: '150s' } }] },
+  }
+  const origin = { file: 'test', env: {} }
+  const { url, close } = await serve({ config: parseConfig({ topologies }, origin), log: createMemoryLog(), port: 0 })
+  t.after(close)
+  for (const register of [true, { ttl: '3m' }]) {
+    const own = { interval: '1m', sources: [{ function: { url, register, timeout: HANG_MS } }] }
+    const config = parseConfig({ node: 'a@h', topologies: { short: own, long: own } }, origin)
+    const log = createMemoryLog()
+    await runRound(config, { log, distribution: createFakeMesh('a@h'), timeoutMs: HANG_MS })
+    const errors = log.lines.filter(({ level }) => level === 'error')
+    assert.deepEqual(
+      errors.map(({ fields }) => [fields.topology, fields.code]),
+      [['short', 'lease_too_short']],
+    )
+    assert.match(errors[0].message, /30 s .*60 s.*ttl/)
+  }
 })

@@ -66,7 +66,7 @@ describe('infra/cron/cron.sh', {
   }
 
   test('registers and connects the nodes without a word, and starts over after a corrupt state', async (t) => {
-    const { url, close } = await serveSource(0, { registry: { store: 'memory' } })
+    const { url, close } = await serveSource(0, { registry: { store: 'memory', ttl: '3m' } })
     t.after(close)
     // The URL of a Lambda function ends with a slash.
     const nodes = await startNodes(t, `${url}/`)
@@ -123,6 +123,21 @@ describe('infra/cron/cron.sh', {
     await node.run()
   })
 
+  test('says if its lease ends before the next run, and exits with 0', async (t) => {
+    const { url, close } = await serveSource(0, { registry: { store: 'memory', ttl: '1m' } })
+    t.after(close)
+    const [node] = await startNodes(t, url, {}, NODES.slice(0, 1))
+    assert.match((await node.run()).stdout, /lease .* ends before the next run.*ttl/)
+  })
+
+  test('says from its second run on that the sources list nobody, and exits with 0', async (t) => {
+    const { url, close } = await serveSource(0, { static: { nodes: [] } }, {})
+    t.after(close)
+    const [node] = await startNodes(t, url, { REGISTER: 'no' }, NODES.slice(0, 1))
+    assert.equal((await node.run()).stdout, '')
+    assert.match((await node.run()).stdout, /list no node/)
+  })
+
   test('says if a source of the function fails', async (t) => {
     const api = await serveLoopback(t, (_request, response) => void response.writeHead(500).end())
     const { url, close } = await serveSource(0, { http: { url: api.url, node: '{name}' } })
@@ -132,7 +147,7 @@ describe('infra/cron/cron.sh', {
   })
 
   test('fails with the line to add if its node is alone and outside hosts', async (t) => {
-    const { url, close } = await serveSource(0, { registry: { store: 'memory' } }, {}, ['10.0.0.0/8'])
+    const { url, close } = await serveSource(0, { registry: { store: 'memory', ttl: '3m' } }, {}, ['10.0.0.0/8'])
     t.after(close)
     const [node] = await startNodes(t, url, {}, NODES.slice(0, 1))
     await assert.rejects(node.run(), { stdout: /^a@127\.0\.0\.1 is outside .* under hosts: - "127\.0\.0\.1"\n$/ })
