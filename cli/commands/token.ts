@@ -1,11 +1,12 @@
-// `rollcall token`: prints a new token, its entry for `auth`, and the steps to put it to use. The default scopes never
-// include `register`, so where they cannot work, it warns and prints the command that does.
+// `rollcall token`: prints a new token, its entry for `auth`, and the steps to put it to use. It cannot know who the token
+// is for, so without `--verbs` it also prints the command for monitors and the one for nodes.
 import { existsSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { stringify } from 'yaml'
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { parseFunctionConfig } from '../../core/config/function-config.ts'
+import { MONITOR_SCOPES, NODE_SCOPES } from '../../core/config/scopes.ts'
 import { DEPLOY_COMMANDS, projectIn, WRANGLER_FILE } from '../shared/function-project.ts'
 import { newToken } from '../shared/new-token.ts'
 import { ownCommand } from '../shared/own-command.ts'
@@ -40,11 +41,9 @@ interface KnownConfig {
   readonly problem?: string | undefined
   /** The entries of `auth`. */
   readonly entries: readonly Record<string, unknown>[]
-  /** The scopes that a node needs. Undefined if the config has no topology that the token can access. */
-  readonly needed?: readonly string[] | undefined
 }
 
-const NODE_SCOPES = ['read', 'plan']
+const DEFAULT_SCOPES = ['read', 'plan']
 
 /** Prints a new token, and the entry for `auth` with its hash. Does not store them. */
 export async function token(options: TokenOptions): Promise<number> {
@@ -54,50 +53,36 @@ export async function token(options: TokenOptions): Promise<number> {
     name,
     sha256,
     topologies: topology === undefined ? '*' : topology.split(','),
-    verbs: verbs?.split(',') ?? NODE_SCOPES,
+    verbs: verbs?.split(',') ?? DEFAULT_SCOPES,
     ...(nodes !== undefined && { nodes }),
   }
   // Validate the entry as the discovery function will.
   parseFunctionConfig({ topologies: { any: { sources: [] } }, auth: [entry] }, { file: 'rollcall token', env: {} })
-  const config = await readKnownConfig(options.config, entry)
+  const config = await readKnownConfig(options.config)
   const text = [
     `token   ${secret}`,
     `sha256  ${sha256}`,
     '',
-    describeScopes(entry, config),
     ...describeEntry(entry, config),
     ...numberSteps(stepsFor(config)),
   ]
   if (json) printJson({ token: secret, sha256, entry })
   else printLines(text)
-  printLines(warningFor(entry, config, options), process.stderr)
+  printLines(adviceFor(config, options), process.stderr)
   return 0
 }
 
-async function readKnownConfig(given: string, entry: Entry): Promise<KnownConfig> {
+async function readKnownConfig(given: string): Promise<KnownConfig> {
   if (!existsSync(given)) return { entries: [], problem: describeConfigElsewhere(given) }
   try {
     const file = (await findOverride(given)) ?? given
-    const { topologies, auth } = fieldsOf(await readCommandConfig(file))
+    const { auth } = fieldsOf(await readCommandConfig(file))
     const entries = Array.isArray(auth) ? auth.map(fieldsOf) : []
-    return { file, entries, needed: neededScopes(fieldsOf(topologies), entry) }
+    return { file, entries }
   } catch (error) {
     if (!(error instanceof RollcallError)) throw error
     return { entries: [], problem: error.message }
   }
-}
-
-function neededScopes(all: Record<string, unknown>, { topologies }: Entry): string[] | undefined {
-  const own = Object.entries(all).filter(([name]) => topologies === '*' || topologies.includes(name))
-  if (own.length === 0) return undefined
-  const sources = own.flatMap(([, topology]) => fieldsOf(topology)['sources'])
-  return sources.some(usesRegistry) ? [...NODE_SCOPES, 'register'] : NODE_SCOPES
-}
-
-/** Whether a source is a function's registry, or an agent's registration with one. */
-function usesRegistry(source: unknown): boolean {
-  const kinds = fieldsOf(source)
-  return 'registry' in kinds || Boolean(fieldsOf(kinds['function'])['register'])
 }
 
 /** The entry is indented as in the config, so that it can be pasted. */
@@ -121,32 +106,35 @@ function stepsFor({ file, entries }: KnownConfig): Step[] {
   ]
 }
 
-function describeScopes({ verbs }: Entry, { file, needed }: KnownConfig): string {
-  const general = 'A node needs the scopes read and plan, and with a registry also register.'
-  if (file === undefined) return general
-  if (needed === undefined) return `${file} has no topology that this token can access. ${general}`
-  const missing = needed.filter((scope) => !verbs.includes(scope))
-  const verdict = missing.length === 0 ? 'This token has them.' : `This token lacks ${missing.join(' and ')}.`
-  return `With ${file}, a node needs the scopes ${needed.join(', ')}. ${verdict}`
+function adviceFor({ file, problem, entries }: KnownConfig, options: TokenOptions): string[] {
+  const { name, verbs } = options
+  const namesake = entries.find((entry) => entry['name'] === name)
+  const warnings = [
+    problem !== undefined && `WARNING: The name was not compared with the config. ${problem}`,
+    namesake && `WARNING: ${file} already has a token named ${name}, and the log could not tell the two apart.`,
+  ].filter((warning) => typeof warning === 'string')
+  const command = (wanted: string, scopes: string) =>
+    `  ${commandFor({ ...options, name: unusedName(wanted, entries), verbs: scopes }, namesake)}`
+  if (verbs === undefined) {
+    return [
+      '',
+      ...warnings,
+      'Without --verbs, this token has the scopes read and plan: more than a monitor needs, and too few to register a node.',
+      'For people and monitors, run this instead:',
+      command('readers', MONITOR_SCOPES),
+      'For nodes, run this instead:',
+      command('agents', NODE_SCOPES),
+    ]
+  }
+  if (warnings.length === 0) return []
+  return ['', ...warnings, ...(namesake ? ['Run this command instead:', command(name, verbs)] : [])]
 }
 
-/** Scopes that the user has chosen may be those of a monitor, so only the default ones get a warning. */
-function warningFor(entry: Entry, config: KnownConfig, options: TokenOptions): string[] {
-  const { file, problem, entries, needed = NODE_SCOPES } = config
-  if (problem !== undefined)
-    return ['', `WARNING: The name and the scopes were not compared with the config. ${problem}`]
-  const lacksScopes = options.verbs === undefined && needed.some((scope) => !entry.verbs.includes(scope))
-  const namesake = entries.find(({ name }) => name === entry.name)
-  const faults = [
-    lacksScopes && 'Nodes cannot register with this token, because it lacks the register scope.',
-    namesake && `${file} already has a token named ${entry.name}, and the log could not tell the two apart.`,
-  ].filter((fault) => typeof fault === 'string')
-  if (faults.length === 0) return []
-  // The new token is probably to replace its namesake, and must not reach further than that.
-  const { topologies, nodes } = namesake ?? {}
+/** The new token is probably to replace its namesake, and must not reach further than that. */
+function commandFor(options: TokenOptions, { topologies, nodes }: Record<string, unknown> = {}): string {
   const flags = {
-    name: unusedName(entry.name, entries),
-    verbs: options.verbs ?? needed.join(),
+    name: options.name,
+    verbs: options.verbs,
     topology: options.topology ?? (Array.isArray(topologies) ? topologies.join() : undefined),
     nodes: options.nodes ?? (typeof nodes === 'string' ? nodes : undefined),
     config: options.config === findCommandConfig() ? undefined : options.config,
@@ -154,8 +142,7 @@ function warningFor(entry: Entry, config: KnownConfig, options: TokenOptions): s
   const words = Object.entries(flags).flatMap(([flag, value]) =>
     value === undefined ? [] : `--${flag} ${shellWord(value)}`,
   )
-  const command = [ownCommand(), 'token', ...words, ...(options.json ? ['--json'] : [])].join(' ')
-  return ['', ...faults.map((fault) => `WARNING: ${fault}`), 'Run this command instead:', `  ${command}`]
+  return [ownCommand(), 'token', ...words, ...(options.json ? ['--json'] : [])].join(' ')
 }
 
 /** Counts up from `agents` to `agents-2`, and so on. */

@@ -5,6 +5,7 @@ import { backoffMs, spread } from '../../core/common/backoff.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { factOf, firstLine } from '../../core/common/excerpt.ts'
 import { parseJson } from '../../core/common/json.ts'
+import { SCOPE_ADVICE } from '../../core/config/scopes.ts'
 import { type Clock, systemClock } from '../../runtime/clock.ts'
 import { type HttpResponse, jsonOf, refusal, send } from '../../runtime/http/request.ts'
 
@@ -78,6 +79,7 @@ const ADVICE: Readonly<Record<number, string>> = {
   503: "See the function's log for the failing source.",
 }
 const ADVICE_BY_CODE: Readonly<Record<string, string>> = {
+  verb_forbidden: SCOPE_ADVICE,
   no_registry: "Add a registry to the function's topology, or remove register here.",
   left: 'Restart the node to get a new id. With rollcall once, wait for three times the ttl.',
   replaced:

@@ -1,4 +1,5 @@
 import type { FunctionConfig } from './function-config.ts'
+import { NODE_SCOPES } from './scopes.ts'
 import type { ConfigWarning, Warn } from './warnings.ts'
 
 type RegistryConfig = Pick<FunctionConfig, 'topologies' | 'auth'>
@@ -25,7 +26,7 @@ export function registryWarnings(config: RegistryConfig, warn: Warn): ConfigWarn
 function scopeWarnings({ topologies, auth }: RegistryConfig, warn: Warn): ConfigWarning[] {
   if (typeof auth !== 'object') return []
   const allowed = auth.filter(({ verbs }) => verbs.includes('register')).map((entry) => entry.topologies)
-  const sentence = 'no token may register with its registry. Add register to the verbs of a token for this topology.'
+  const sentence = `no token may register with its registry. Give the nodes one from rollcall token --verbs ${NODE_SCOPES}.`
   return Object.entries(topologies)
     .filter(([, { sources }]) => sources.some(({ kind }) => kind === 'registry'))
     .filter(([name]) => !allowed.some((names) => names === '*' || names.includes(name)))

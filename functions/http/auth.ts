@@ -1,6 +1,7 @@
 // Authentication and authorization. The config holds only the SHA-256 digest of each token, with its scopes (`verbs`), its topologies and a
 // pattern for its nodes. A config without `auth` refuses every caller, so a forgotten section never exposes the function.
 import type { AuthEntry, Config } from '../../core/config/config.ts'
+import { SCOPE_ADVICE } from '../../core/config/scopes.ts'
 import { expiryOf } from '../../core/config/token-expiry.ts'
 import { matches } from '../../core/common/glob.ts'
 import { describeNonToken, TOKEN_HEADER, tokenOf } from './credentials.ts'
@@ -56,8 +57,7 @@ export function createAuthenticate(auth: Config['auth'], now: () => number = Dat
  */
 export function authorize(caller: AuthEntry, { verb, topology, node }: Permission): void {
   const { name, verbs, nodes } = caller
-  if (!verbs.includes(verb))
-    throw problem('verb_forbidden', `Token ${name} lacks the ${verb} scope. Add it to the token's verbs.`)
+  if (!verbs.includes(verb)) throw problem('verb_forbidden', `Token ${name} lacks the ${verb} scope. ${SCOPE_ADVICE}`)
   if (topology !== undefined && !canAccess(caller, topology)) {
     throw problem('topology_forbidden', `Token ${name} has no access to this topology.`)
   }

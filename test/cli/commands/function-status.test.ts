@@ -5,6 +5,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { getRequestListener } from '@hono/node-server'
 import { status } from '../../../cli/commands/status.ts'
 import { doctor } from '../../../cli/doctor/doctor.ts'
+import { createClient } from '../../../clients/typescript/client.ts'
 import { portableSources } from '../../../sources/portable.ts'
 import { setUp } from '../../functions/registry/registry-app.ts'
 import { captureOutput } from '../../support/capture-output.ts'
@@ -86,6 +87,16 @@ describe('status --url', () => {
       '  degraded   app@n30  0 of 29 peers, reported 0 s ago, version ?[2J?web: connected',
     ])
     assert.match(text, /and 10 more/)
+  })
+
+  it('gives the command for each kind of token if a scope is missing, and does not advise adding it', async (t) => {
+    const { url } = await serve(t)
+    const advice = /nodes need .*--verbs read,plan,register, and monitors .*--verbs read\.$/
+    const headers = { authorization: `Bearer ${TOKEN}`, accept: 'text/plain' }
+    const refused = await fetch(`${url}/v1/topologies/web/members/a@h`, { method: 'PUT', headers })
+    assert.match((await refused.text()).trim(), advice)
+    const client = createClient({ url, topology: 'web', token: TOKEN })
+    await assert.rejects(client.register({ node: 'a@h', id: '1' }), { code: 'verb_forbidden', message: advice })
   })
 
   it('names the cause of a missing token, a wrong URL and an older function', async (t) => {

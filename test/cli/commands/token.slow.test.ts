@@ -4,41 +4,45 @@ import { runCli } from '../../support/cli-process.ts'
 import { directoryWith } from '../set-up.ts'
 
 const REGISTRY = 'topologies: { web: { sources: [{ registry: {} }] }, jobs: { sources: [none] } }'
-const AGENT = 'topologies: { web: { sources: [{ function: { url: "${UNSET}", register: true } }] } }'
 const withTokens = (...entries: string[]) => `${REGISTRY}\nauth: [${entries.map((each) => `{ ${each} }`).join()}]`
+const FIXED = ['--name readers --verbs read', '--name agents --verbs read,plan,register']
 
-describe('rollcall token never grants register by default, and prints the command that the config needs', () => {
-  for (const [situation, config, args, expected] of [
+describe('rollcall token never grants register by default, and does not guess who the token is for', () => {
+  for (const [situation, config, args, commands, warning = /^(?!.*WARNING)/s] of [
+    ['with a registry', REGISTRY, [], FIXED],
+    ['without one', 'topologies: { web: { sources: [none] } }', [], FIXED],
+    ['also for --json', REGISTRY, ['--json'], FIXED.map((command) => `${command} --json`)],
+    ['for scopes that the user chose', REGISTRY, ['--verbs', 'read,plan'], []],
     [
-      'with a registry',
-      REGISTRY,
-      [],
-      /^\nWARNING: .*register.*\n.*\n {2}rollcall token --name agents --verbs read,plan,register\n$/,
+      'with the name of the read-only token',
+      withTokens('name: agents', 'name: readers, verbs: [read]'),
+      ['--name', 'readers'],
+      ['--name readers-2 --verbs read', '--name agents-2 --verbs read,plan,register'],
+      /already has a token named readers/,
     ],
-    ['also for --json', REGISTRY, ['--json'], /--verbs read,plan,register --json\n$/],
-    ['in a topology without one', REGISTRY, ['--topology', 'jobs'], /^$/],
-    ['with an agent that registers', AGENT, [], /--verbs read,plan,register\n$/],
-    ['for scopes that the user chose', REGISTRY, ['--verbs', 'read,plan'], /^$/],
     [
       'with names that are taken',
       withTokens('name: agents', 'name: agents-2'),
       ['--verbs', 'read,plan', '--name', 'agents-2'],
-      /already has a token named agents-2.*\n.*\n {2}rollcall token --name agents-3 --verbs read,plan\n$/,
+      ['--name agents-3 --verbs read,plan'],
+      /already has a token named agents-2/,
     ],
     [
       'with the limits of the token that it replaces',
       withTokens('name: agents, topologies: [web], nodes: "shop@*"'),
       [],
-      / --name agents-2 --verbs read,plan,register --topology web --nodes 'shop@\*'\n$/,
+      [FIXED[0], '--name agents-2 --verbs read,plan,register'].map((each) => `${each} --topology web --nodes 'shop@*'`),
+      /already has/,
     ],
-    ['beside a broken config', 'a: "', [], /not compared.*line 1/],
+    ['beside a broken config', 'a: "', [], FIXED, /not compared.*line 1/],
   ] as const) {
     it(situation, async (t) => {
       const cwd = await directoryWith(t, { 'rollcall.yaml': config })
       const { code, stdout, stderr } = await runCli(['token', ...args], { cwd })
       assert.equal(code, 0)
       assert.match(stdout, /verbs"?: \[\s+"?read"?,\s+"?plan"?\s+\]/)
-      assert.match(stderr, expected)
+      assert.deepEqual(stderr.match(/(?<=^ {2}rollcall token ).*/gm) ?? [], commands)
+      assert.match(stderr, warning)
     })
   }
 
