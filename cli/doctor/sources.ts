@@ -12,7 +12,7 @@ import { type CheckContext, type CheckResult, failed, passed, warned, failedWith
 
 // These events have no advice of their own, and every finding of doctor needs a next step.
 const ADVICE: Partial<Record<PlanEvent['type'], string>> = {
-  members_skipped: 'Correct the name at the source, or allow its host under hosts.',
+  members_skipped: "Correct the name at the source, or add your subnet's range or a wildcard under hosts.",
 }
 
 /** Queries every source once. Returns check results instead if a source cannot be opened. */

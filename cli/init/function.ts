@@ -21,7 +21,7 @@ import { workerFiles } from './worker.ts'
 const GENERATORS = { lambda: lambdaFiles, worker: workerFiles }
 
 const PRIVATE_ONLY =
-  "The nodes dial only private addresses. If a node's name has a host name or a public address, add it under hosts."
+  "The nodes dial only private addresses. If a node's name has a host name or a public address, add a wildcard or your subnet's range under hosts."
 const START: Step = [
   'Start the nodes with these variables. Set them at run time, and with other values in each environment:',
   '  ROLLCALL_URL (the deployment prints it), ROLLCALL_TOKEN, and one RELEASE_COOKIE or -setcookie',

@@ -9,6 +9,11 @@ export interface OutsideNode {
   readonly host: string
 }
 
+// Reserved for private networks by RFC 6762, ICANN and RFC 8375.
+const PRIVATE_SUFFIX = /\.(local|internal|home\.arpa)$/i
+// One address does not tell the size of its subnet, so no range is computed.
+const GENERAL_ADVICE = "add your subnet's range under hosts, or for a host name, a wildcard in a domain of your own."
+
 /** Those of the nodes that `hosts` does not allow. */
 export function findOutside(nodes: readonly DialTarget[], hosts: Dialable['hosts']): OutsideNode[] {
   return nodes.flatMap((each) => {
@@ -17,20 +22,27 @@ export function findOutside(nodes: readonly DialTarget[], hosts: Dialable['hosts
   })
 }
 
-/** Names the nodes, and the line that would allow the first of them. The Erlang client and cron.sh say the same. */
+/** Names the nodes, and says how to allow the first of them. The Erlang client and cron.sh say the same. */
 export function describeOutsideHosts(all: readonly OutsideNode[]): string {
   const [first, ...others] = all
   const names = listNames(all.map(({ node }) => node))
   const fact = `${names} ${others.length === 0 ? 'is' : 'are'} outside the topology's hosts, and will not be dialled.`
   if (first === undefined || !isPlainHost(first.host)) return fact
-  const advice =
-    others.length === 0
-      ? 'If it is your node, add this line under hosts'
-      : 'If they are your nodes, add a line for each under hosts, such as'
-  return `${fact} ${advice}: - "${first.host}"`
+  const condition = others.length === 0 ? 'If it is your node' : 'If they are your nodes'
+  const wildcard = wildcardFor(first.host)
+  const advice = wildcard === undefined ? GENERAL_ADVICE : `add this line under hosts: - "${wildcard}"`
+  return `${fact} ${condition}, ${advice}`
 }
 
-/** Whether a host can be suggested for `hosts`. Whoever registers a node chooses it, so it must not be a pattern. */
+/**
+ * The entry for a host and the other hosts of its domain, because the next deploy may rename it. Undefined unless the
+ * domain is private: under a public one, such as a cloud provider's, a wildcard would allow strangers.
+ */
+export function wildcardFor(host: string): string | undefined {
+  return isPlainHost(host) && PRIVATE_SUFFIX.test(host) ? `*${host.slice(host.indexOf('.'))}` : undefined
+}
+
+/** Whether a host can be the subject of advice. Whoever registers a node chooses it, so it must not be a pattern. */
 export function isPlainHost(host: string): boolean {
   return /^[\w.:-]{1,255}$/.test(host) && isHostEntry(host)
 }

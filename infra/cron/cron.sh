@@ -79,9 +79,10 @@ if grep '^source [^ ]* failed' plan.txt; then
   exit 1
 fi
 
-outside=$(sed -n 's/^outside //p' plan.txt)
-if [ -n "$outside" ]; then
-  echo "$SELF is outside the topology's hosts. In the function's config, add this line under hosts: - \"$outside\""
+if grep -q '^outside ' plan.txt; then
+  advice=$(sed -n 's/^wildcard \(.*\)/this line under hosts: - "\1"/p' plan.txt)
+  general="your subnet's range under hosts, or for a host name, a wildcard in a domain of your own."
+  echo "$SELF is outside the topology's hosts. In the function's config, add ${advice:-$general}"
   if grep -qx peers plan.txt; then exit 1; fi
 fi
 

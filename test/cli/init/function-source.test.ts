@@ -56,7 +56,7 @@ describe('init with --source', () => {
         assert.ok(config.topologies.web.sources.at(-1).registry.store)
         assert.deepEqual(config.topologies.web.hosts, PRIVATE_HOSTS)
         assert.match(files[`rollcall-${host}/rollcall.yaml`], /#.*host name or a public address.*\n +hosts:\n +- 10\./)
-        assert.match(output, /host name or a public address, add it under hosts/)
+        assert.match(output, /host name or a public address, add .* under hosts/)
         assert.doesNotMatch(output, /Warnings/)
       }
       assert.equal((await init(t, MIX, { host, sources: [DNS] })).config.topologies.web.hosts, undefined)

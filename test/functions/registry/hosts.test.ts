@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 import { runRound } from '../../../agent/once.ts'
 import { createFunctionSource } from '../../../agent/plugins/function/source.ts'
 import { parseConfig } from '../../../core/config/config.ts'
+import { hostOutside } from '../../../core/model/allowlist.ts'
 import { PRIVATE_HOSTS } from '../../../core/config/registry-warnings.ts'
 import { createFakeMesh } from '../../support/fakes.ts'
 import { createMemoryLog, topologiesOf } from '../../support/scripted.ts'
@@ -96,11 +97,30 @@ describe('a node that registers outside the private ranges', () => {
     assert.match(await plan(PUBLIC), /^connect a@10\.0\.0\.1 /m)
     const { members, notices } = await look(PUBLIC)
     assert.equal(members.length, 3)
-    assert.match(notices.find(({ code }) => code === 'outside_hosts').message, /under hosts: - "203\.0\.113\.9"$/)
+    assert.match(notices.find(({ code }) => code === 'outside_hosts').message, /your subnet's range under hosts\D*$/)
   })
 
-  it('gets no advice that would allow a range or a wildcard', async () => {
-    for (const node of ['c@0.0.0.0/0', 'c@*.com']) {
+  it('is advised a wildcard only under a private suffix, which also allows its successor', async () => {
+    for (const [host, wildcard] of Object.entries({
+      '10-0-0-5.shop.pod.cluster.local': '*.shop.pod.cluster.local',
+      'ip-10-0-0-5.ec2.INTERNAL': '*.ec2.INTERNAL',
+      'pi1.home.arpa': '*.home.arpa',
+      'ec2-203-0-113-9.compute-1.amazonaws.com': undefined,
+      'web1.internal.example.com': undefined,
+      internal: undefined,
+      '2001:db8::1': undefined,
+    })) {
+      const { plan, healthWith } = openFunction()
+      const { message } = await healthWith({ [`c@${host}`]: [0, 0] })
+      assert.equal(/under hosts: - "(.*)"$/.exec(message)?.[1], wildcard, host)
+      assert.equal(message.includes("your subnet's range"), wildcard === undefined, host)
+      assert.equal(/^wildcard (.*)/m.exec(await plan(`c@${host}`))?.[1], wildcard, host)
+      if (wildcard) assert.equal(hostOutside({ node: `c@${host.replace(/^\w+/, 'next')}` }, [wildcard]), undefined)
+    }
+  })
+
+  it('gets no advice if its own name has a range or a wildcard', async () => {
+    for (const node of ['c@0.0.0.0/0', 'c@*.com', 'c@a.*.internal']) {
       const { plan, healthWith } = openFunction()
       assert.doesNotMatch((await healthWith({ [node]: [0, 0] })).message, /under hosts/)
       assert.match(await plan(node), /^outside$/m)
@@ -132,7 +152,7 @@ describe('the health names a node outside hosts, with the line to add', () => {
     it(situation, async () => {
       const health = await openFunction().healthWith(reports)
       assert.equal(health.status, status)
-      assert.match(health.message, /c@203\.0\.113\.9 is outside .* under hosts: - "203\.0\.113\.9"$/)
+      assert.match(health.message, /c@203\.0\.113\.9 is outside .* your subnet's range under hosts\D*$/)
       assert.deepEqual(
         health.reasons.map(({ code, nodes }) => [code, nodes]),
         unwell.map((node) => ['outside_hosts', [node]]),
@@ -149,5 +169,5 @@ it('an agent whose nodes are all outside its own hosts is not formed, and says w
   const web = { hosts: PRIVATE_HOSTS, sources: [{ static: { nodes: [PUBLIC, 'd@203.0.113.10'] } }] }
   const config = parseConfig({ node: PUBLIC, topologies: { web } })
   const round = runRound(config, { log: createMemoryLog(), distribution: createFakeMesh(PUBLIC) })
-  await assert.rejects(round, { code: 'not_formed', message: /under hosts: - "203\.0\.113\.9"/ })
+  await assert.rejects(round, { code: 'not_formed', message: /your subnet's range under hosts/ })
 })

@@ -177,13 +177,20 @@ planned(#{sources := Sources, failures := Codes, skipped := Skipped} = Plan, #re
     Failing = maps:with(maps:keys(Sources) -- Recovered, maps:merge(Before, Failures)),
     check_host(Plan, Report#report{failures = Failing, skipped = Skipped}).
 
-%% The function names the host only if it is fit for its config.
-check_host(#{outside := Hosts}, Report) ->
+check_host(#{outside := _} = Plan, Report) ->
     Fact = io_lib:format("This node, ~ts, is outside the topology's hosts, and will not be dialled.", [node()]),
-    Advice = [[" In the function's config, add this line under hosts: - \"", Host, $"] || Host <- Hosts],
-    failed({outside, node()}, {error, outside_hosts, [Fact | Advice]}, warning, Report);
+    failed({outside, node()}, {error, outside_hosts, [Fact | hosts_advice(Plan)]}, warning, Report);
 check_host(_, Report) ->
     succeeded({outside, node()}, Report).
+
+hosts_advice(#{wildcard := Pattern}) ->
+    [" In the function's config, add this line under hosts: - \"", Pattern, $"];
+%% The function names the host only if an entry could allow it.
+hosts_advice(#{outside := []}) ->
+    [];
+hosts_advice(_) ->
+    " In the function's config, add your subnet's range under hosts, or for a host name, a wildcard in a domain of "
+    "your own.".
 
 log_skipped(Count) ->
     ?LOG_WARNING(

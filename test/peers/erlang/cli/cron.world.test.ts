@@ -146,11 +146,11 @@ describe('infra/cron/cron.sh', {
     await assert.rejects(first.run(), { stdout: /^source http failed http_500$/m })
   })
 
-  test('fails with the line to add if its node is alone and outside hosts', async (t) => {
+  test('fails with advice if its node is alone and outside hosts', async (t) => {
     const { url, close } = await serveSource(0, { registry: { store: 'memory', ttl: '3m' } }, {}, ['10.0.0.0/8'])
     t.after(close)
     const [node] = await startNodes(t, url, {}, NODES.slice(0, 1))
-    await assert.rejects(node.run(), { stdout: /^a@127\.0\.0\.1 is outside .* under hosts: - "127\.0\.0\.1"\n$/ })
+    await assert.rejects(node.run(), { stdout: /^a@127\.0\.0\.1 is outside .* your subnet's range under hosts\D*$/ })
   })
 
   test('runs no code from an untrusted node name', async (t) => {

@@ -8,7 +8,7 @@ import { labSuite } from '../client/client-lab.ts'
 import { openNameLab, untilSays } from './lab.ts'
 
 const REGISTRY = { registry: { store: 'memory', ttl: '9s' } }
-const ADVICE = /app@web1\.internal,? is outside the topology's hosts.* under hosts: - \\?"web1\.internal\\?"/
+const ADVICE = /app@web1\.internal,? is outside the topology's hosts.* under hosts: - \\?"\*\.internal\\?"/
 const named = (host: number) => ({ name: `app@web${host}.internal`, registers: true })
 
 describe('a node outside hosts', labSuite(defaultRelease), () => {
@@ -17,14 +17,14 @@ describe('a node outside hosts', labSuite(defaultRelease), () => {
     const central = await lab.startCentral(REGISTRY, { hosts: PRIVATE_HOSTS })
     const nodes = await Promise.all([1, 2].map((host) => lab.startNode(host, named(host))))
     await untilSays(nodes[0].log, ADVICE)
-    await untilSays(lab.health, /degraded\n.*app@web1\.internal, app@web2\.internal are outside.*- "web1\.internal"/)
+    await untilSays(lab.health, /degraded\n.*app@web1\.internal, app@web2\.internal are outside.*- "\*\.internal"/)
     for (const { peer } of nodes) {
       assert.equal(await peer.evaluate('{nodes(), maps:get(ready, rollcall:status())}'), '{[],false}')
     }
 
     await central.stop()
-    const added = nodes.map(({ log }) => /under hosts: - "(.*?)"/.exec(log())[1])
-    await lab.startCentral(REGISTRY, { hosts: [...PRIVATE_HOSTS, ...added] })
+    const [, added] = /under hosts: - "(.*?)"/.exec(nodes[0].log())
+    await lab.startCentral(REGISTRY, { hosts: [...PRIVATE_HOSTS, added] })
     await untilFullMesh(nodes.map(({ peer }) => peer))
     for (const { status } of nodes) await untilSays(status, /ready => true.*troubles => #{}/s)
     await untilSays(lab.health, /All 2 members are connected to each other\.\n/)
