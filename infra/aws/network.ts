@@ -27,7 +27,7 @@ export function readNetwork(
     const ids = given.split(',').map((id) => id.trim())
     if (ids.every((id) => new RegExp(`^${prefix}-[0-9a-f]+$`).test(id))) return ids
     const problem = given === '' ? `The ${key} option is missing.` : `Invalid ${key} option: ${given}.`
-    throw new RollcallError('usage', `${problem} Set it in cdk.json, or pass -c ${key}=${prefix}-0a1b,${prefix}-2c3d.`)
+    throw new RollcallError('usage', `${problem} Set it under context in cdk.json: "${key}": ["${prefix}-0a1b"].`)
   }
   return {
     subnetIds: idsOf('subnets', 'subnet'),

@@ -1,5 +1,5 @@
-// Validates the config, bundles the handler, and synthesizes the stack of stack.ts. The options are CDK context, on the
-// command line or in cdk.json: `-c config=rollcall.yaml -c name=rollcall -c alarmTopic=arn:… -c concurrency=10`.
+// Validates the config, bundles the handler, and synthesizes the stack of stack.ts. The options `config`, `name`,
+// `alarmTopic` and `concurrency` are CDK context. They belong in cdk.json, because the next deployment undoes a `-c`.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

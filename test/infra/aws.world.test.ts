@@ -208,7 +208,7 @@ test('the network of a controller needs the ids of both subnets and security gro
     securityGroupIds: ['sg-3'],
   })
   assert.throws(() => networkOf({ subnets: 'subnet-1' }), { code: 'usage', message: /missing.*-c securityGroups=sg-/ })
-  assert.throws(() => networkOf({ subnets: 'vpc-1' }), { code: 'usage', message: /vpc-1.*-c subnets=subnet-/ })
+  assert.throws(() => networkOf({ subnets: 'vpc-1' }), { code: 'usage', message: /vpc-1.*cdk\.json: "subnets": \["subnet-/ })
 })
 
 describe('the table of a registry', () => {

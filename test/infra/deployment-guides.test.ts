@@ -1,7 +1,7 @@
 // Checks the commands in the guides for deploying a discovery function, and the arithmetic behind the documented costs.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
@@ -127,4 +127,10 @@ test('ExecStart of the systemd unit starts the function, and each check with cur
       assert.deepEqual(nodes, ['app@10.0.0.5', 'app@10.0.0.6'], `${page}, ${title}`)
     }
   }
+})
+
+test('no guide passes a setting to cdk on the command line, which the next deployment would undo', () => {
+  const pages = globSync(['*.md', '{docs,agent/docs,examples}/**/*.md', 'infra/*.md'], { cwd: ROOT })
+  const passing = pages.filter((page) => /[ `]-c \w+=/.test(readFileSync(join(ROOT, page), 'utf8')))
+  assert.deepEqual(passing, [])
 })
