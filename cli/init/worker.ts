@@ -77,6 +77,6 @@ watch_dir = ["worker.js", "rollcall.yaml"]
 }
 
 function monitorNote(topology: string): string {
-  const path = `/v1/topologies/${encodeURIComponent(topology)}/health?strict`
-  return `To notice a dead cluster, point an uptime monitor at ${path}: ${ALERT_GUIDE}.`
+  const path = `/v1/topologies/${encodeURIComponent(topology)}/health?strict&members=N`
+  return `To notice dead nodes, point an uptime monitor at ${path}, for N nodes: ${ALERT_GUIDE}.`
 }
