@@ -2,6 +2,7 @@
 import type { HealthDocument } from '../../core/api/documents.ts'
 import { MEMBER_STATUSES } from '../../core/health/health.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
+import { inAddressOrder } from '../../runtime/page/order.ts'
 import { parseFunctionUrl, readHealths } from '../shared/function-health.ts'
 import { printJson, printLines } from '../shared/print.ts'
 
@@ -31,7 +32,9 @@ export async function functionStatus(given: string, { json, isDefault }: StatusO
 
 function describeHealth({ topology, status, message, reasons, members }: HealthDocument): string[] {
   const rankOf = (member: MemberHealth) => MEMBER_STATUSES.indexOf(member.status)
-  const shown = members.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, MAX_MEMBERS)
+  const shown = inAddressOrder(members)
+    .sort((a, b) => rankOf(a) - rankOf(b))
+    .slice(0, MAX_MEMBERS)
   const width = Math.max(0, ...shown.map(({ node }) => node.length))
   const more = members.length - shown.length
   return [

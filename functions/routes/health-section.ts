@@ -5,13 +5,14 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import { type Html, html } from '../../runtime/page/html.ts'
 import { drawMatrix } from '../../runtime/page/matrix.ts'
 import type { MeshPicture } from '../../runtime/page/mesh-picture.ts'
+import { inAddressOrder } from '../../runtime/page/order.ts'
 import { drawRing, MAX_RING } from '../../runtime/page/ring.ts'
 
 /** One member in the health document. */
 export type MemberHealth = HealthDocument['members'][number]
 
 /** The style of each status. */
-export const KINDS = { connected: 'ok', degraded: 'bad', unknown: 'wait', leaving: 'soft' }
+export const KINDS = { connected: 'ok', degraded: 'bad', unknown: 'wait', leaving: 'soft' } as const
 
 const MAX_REASONS = 10
 
@@ -27,8 +28,13 @@ export function drawHealth(health: HealthDocument): Html | undefined {
   const isKnown = members.some(({ report }) => report?.missing)
   if (!isKnown || members.length < 2 || members.length > MAX_DETAILED_MEMBERS || health.mesh !== 'full')
     return undefined
-  const picture = pictureOf({ ...health, members })
-  return members.length <= MAX_RING ? drawRing(picture, []) : drawMatrix(picture)
+  const sorted = inAddressOrder(members)
+  const picture = pictureOf({ ...health, members: sorted })
+  return members.length <= MAX_RING ? drawRing(picture, sorted.map(noteOn)) : drawMatrix(picture)
+}
+
+function noteOn({ status }: MemberHealth): Html {
+  return html`${status !== 'connected' && html`<p class="${KINDS[status]}">${status}</p>`}`
 }
 
 function pictureOf({ members, reasons }: HealthDocument): MeshPicture {
@@ -58,11 +64,28 @@ function pictureOf({ members, reasons }: HealthDocument): MeshPicture {
       addMissing(peer.node, node)
     }
   }
-  const isUnknown = ({ status, report }: MemberHealth) =>
-    status === 'unknown' || report?.missing === undefined || report.expected < names.length - 1
-  const unknown = new Set(members.filter(isUnknown).map(({ node }) => node))
-  const isTruncated = ({ report }: MemberHealth) =>
-    report !== undefined && report.connected + (report.missing?.length ?? 0) < report.expected
-  const truncated = new Set(members.filter(isTruncated).map(({ node }) => node))
-  return { missing, alone, unknown, truncated, labelOf: (node) => labels.get(node) }
+  const kinds = new Map(members.map(({ node, status }) => [node, status === 'leaving' ? 'wait' : KINDS[status]]))
+  return {
+    missing,
+    alone,
+    ...uncertainOf(members),
+    kindOf: (node) => kinds.get(node) ?? 'wait',
+    labelOf: (node) => labels.get(node),
+  }
+}
+
+/** Finds the members whose reports say nothing about their connections, and those whose reports lack some. */
+function uncertainOf(members: readonly MemberHealth[]): Pick<MeshPicture, 'unknown' | 'truncated'> {
+  const unsettled = members.filter(({ status }) => status !== 'connected').length
+  const unknown = new Set<NodeName>()
+  const truncated = new Set<NodeName>()
+  for (const { node, status, report } of members) {
+    const { connected = 0, expected = 0, missing } = report ?? {}
+    const unheardOf = members.length - 1 - expected
+    // A connected member may have yet to hear of a new one. Its connections to the others are known all the same.
+    const excused = status === 'connected' ? unsettled : 0
+    if (status === 'unknown' || missing === undefined || unheardOf > excused) unknown.add(node)
+    else if (unheardOf > 0 || connected + missing.length < expected) truncated.add(node)
+  }
+  return { unknown, truncated }
 }

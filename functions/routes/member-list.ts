@@ -3,6 +3,7 @@ import type { HealthDocument, MembersDocument } from '../../core/api/documents.t
 import { MEMBER_STATUSES } from '../../core/health/health.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { type Html, html } from '../../runtime/page/html.ts'
+import { inAddressOrder } from '../../runtime/page/order.ts'
 import { matcherOf } from '../../runtime/page/search.ts'
 import { KINDS, type MemberHealth } from './health-section.ts'
 
@@ -17,7 +18,7 @@ export function listMembers({ members }: MembersDocument, health: HealthDocument
   const matches = matcherOf(search)
   const byNode = new Map(health?.members.map((each) => [each.node, each]))
   const rankOf = (row: Row) => MEMBER_STATUSES.indexOf(row.health?.status ?? 'unknown')
-  const found = members
+  const found = inAddressOrder(members)
     .map((member): Row => ({ ...member, health: byNode.get(member.node) }))
     .filter((row) => matches([row.node, row.status, row.health?.status, row.health?.report?.version, ...pairsOf(row)]))
     .sort((a, b) => rankOf(a) - rankOf(b))

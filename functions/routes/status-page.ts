@@ -20,7 +20,7 @@ const NO_HEALTH = html`<p class="verdict wait">The health could not be read. See
 export const statusPage: ExportedRoute = async (caches, { request, authorization, get }) => {
   // A custom caller may have no request. The page's script then corrects the origin.
   const url = request?.url ?? 'http://localhost/'
-  const { searchParams } = new URL(url)
+  const { host, searchParams } = new URL(url)
   const origin = new URL('.', url).href.slice(0, -1)
   const search = searchParams.get('q') ?? ''
   const response = await get('/v1/topologies')
@@ -28,9 +28,9 @@ export const statusPage: ExportedRoute = async (caches, { request, authorization
   if (!response.ok) {
     const isRefused = response.status === 401 || response.status === 403
     const form = isRefused && tokenForm(WANTED_TOKEN, authorization && document.detail)
-    return reply(response.status, form || describeProblem('rollcall', document))
+    return reply(response.status, form || describeProblem('rollcall', document), `rollcall at ${host}`)
   }
-  let isDegraded = false
+  const statuses = new Set<HealthDocument['status']>()
   let objectRequests = 0
 
   async function describeTopology({ topology }: { topology: string }): Promise<Html> {
@@ -43,9 +43,9 @@ export const statusPage: ExportedRoute = async (caches, { request, authorization
     const [members, judged] = await Promise.all([get(`${path}/members?times=true`), get(`${path}/health`)])
     const body = (await members.json()) as MembersDocument & { detail: string }
     const health = await readHealth(judged)
+    statuses.add(health?.status ?? 'unknown')
     // There is no list until a source has responded. The health then says why none has.
     if (!members.ok) return describeProblem(topology, { detail: health?.message ?? body.detail })
-    isDegraded ||= health?.status === 'degraded'
     const list =
       registry !== undefined && body.members.length === 0
         ? describeStart(origin, `${path}/members`, authorization)
@@ -57,7 +57,13 @@ export const statusPage: ExportedRoute = async (caches, { request, authorization
   const sections = await Promise.all(document.topologies.map(describeTopology))
   const content = html`<h1>Topologies</h1>${searchField('Search by name, status or meta', search)}${sections}`
   const refreshMs = REFRESH_MS * Math.max(1, objectRequests)
-  return reply(200, content, isDegraded ? '✕ rollcall' : undefined, refreshMs)
+  return reply(200, content, `${verdictOf(statuses)}: rollcall at ${host}`, refreshMs)
+}
+
+/** The worst status of the topologies, with its symbol. */
+function verdictOf(statuses: ReadonlySet<HealthDocument['status']>): string {
+  if (statuses.has('degraded')) return '✕ degraded'
+  return statuses.has('unknown') || statuses.size === 0 ? '! unknown' : '✓ connected'
 }
 
 /** Undefined if the request has failed, or if a program's own caller lacks the route. */
@@ -66,12 +72,7 @@ async function readHealth(response: Response): Promise<HealthDocument | undefine
   return document?.reasons && document
 }
 
-function reply(
-  status: number,
-  content: Html,
-  title = 'rollcall',
-  refreshMs?: number,
-): Awaited<ReturnType<ExportedRoute>> {
+function reply(status: number, content: Html, title: string, refreshMs?: number): Awaited<ReturnType<ExportedRoute>> {
   const links = { 'HTTP API': 'openapi.json' }
   return { status, headers: PAGE_HEADERS, body: renderPage({ title, content, links, refreshMs }) }
 }

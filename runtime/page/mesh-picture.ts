@@ -12,6 +12,8 @@ export interface MeshPicture {
   readonly truncated?: ReadonlySet<NodeName>
   /** The members that are connected to no other. */
   readonly alone: ReadonlySet<NodeName>
+  /** The style of a member, which must be the one that it has elsewhere on the page. */
+  readonly kindOf: (node: NodeName) => 'ok' | 'wait' | 'bad'
   /** A member's fault in a word or two. */
   readonly labelOf: (node: NodeName) => string | undefined
 }

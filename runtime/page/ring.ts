@@ -5,10 +5,12 @@ import { type MeshPicture, unknownPeersIn } from './mesh-picture.ts'
 export const MAX_RING = 12
 // The size of the ring, in the units of its drawing. The circles of the nodes have room for a number.
 const [CENTRE, RADIUS, CIRCLE] = [160, 141, 17]
+const LEGEND = html`<p class="key legend soft">Connections: <span>connected</span> <span class="missing">missing</span> <span class="unknown">unknown</span></p>
+<p class="key legend soft">Nodes: <span class="node-ok">connected</span> <span class="node-bad">degraded</span> <span class="node-wait">unknown</span></p>`
 
-/** Draws the members in a ring, beside a list that has each one's name and note. */
+/** Draws the members in a ring, beside a list that has each one's name and note, and above a legend. */
 export function drawRing(picture: MeshPicture, notes: readonly Html[]): Html {
-  const { missing, unknown } = picture
+  const { missing, kindOf } = picture
   const unknownPeersOf = unknownPeersIn(picture)
   const nodes = [...missing.keys()]
   const points = nodes.map((_, index) => {
@@ -29,7 +31,8 @@ export function drawRing(picture: MeshPicture, notes: readonly Html[]): Html {
 ${Object.entries(lines).map(([kind, path]) => path !== '' && html`<path class="${kind}" d="${path}"/>`)}
 ${nodes.map((node, index) => {
   const [x, y] = points[index] ?? []
-  return html`<g${unknown.has(node) && html` class="silent"`}><circle cx="${x}" cy="${y}" r="${CIRCLE}"/><text x="${x}" y="${y}">${index + 1}</text></g>`
+  return html`<g class="${kindOf(node)}"><circle cx="${x}" cy="${y}" r="${CIRCLE}"/><text x="${x}" y="${y}">${index + 1}</text></g>`
 })}</svg>
-<ol>${nodes.map((node, index) => html`<li><i>${index + 1}</i><div>${node}${notes[index]}</div></li>`)}</ol></div>`
+<ol>${nodes.map((node, index) => html`<li><i>${index + 1}</i><div>${node}${notes[index]}</div></li>`)}</ol></div>
+${LEGEND}`
 }

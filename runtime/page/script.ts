@@ -44,14 +44,15 @@ async function refresh() {
     const next = new DOMParser().parseFromString(source, 'text/html')
     if (next.querySelector('main') === null) throw new Error('no status page')
     last = { version: response.headers.get('Rollcall-Page') ?? '', source }
-    document.title = next.title
     adapt(next)
+    document.title = next.title
     update(document.querySelector('main'), next.querySelector('main'))
     seenAt = new Date()
     show(!mayRepeat ? '' : isPaused() ? 'Paused at ' + seenAt.toLocaleTimeString() : 'Live')
   } catch {
     if (request !== requests) return
     show('No response since ' + seenAt.toLocaleTimeString(), 'bad')
+    document.title = '! no response from ' + location.host
   }
   pause.hidden = !mayRepeat
   if (mayRepeat && !isPaused()) schedule()
@@ -84,6 +85,7 @@ function stop() {
 
 /** Fills in what only the browser knows: the origin and the open lists. */
 function adapt(page) {
+  page.title = page.title.replace(/ at \\S+$/, ' at ' + location.host)
   for (const part of page.querySelectorAll('.origin')) part.textContent = new URL('.', location).href.slice(0, -1)
   for (const part of page.querySelectorAll('details')) part.open = chosen.get(nameOf(part)) ?? part.open
 }

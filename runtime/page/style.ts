@@ -96,12 +96,13 @@ pre { margin: 8px 0; padding: 12px; border-radius: 6px; background: var(--page);
 .ring svg { width: 100%; max-width: 340px; margin: 0 auto; }
 .ring ol { display: grid; gap: 6px; }
 .ring li { display: flex; gap: 8px; }
-.ring .bad { font-size: 14px; color: var(--soft); }
-.ring path { fill: none; stroke: var(--there); stroke-width: 1.2; }
+.ring p { font-size: 14px; color: var(--soft); }
+.ring path { fill: none; stroke: var(--ok); stroke-width: 1.5; }
 .ring .missing { stroke: var(--bad); stroke-width: 2; stroke-dasharray: 6 5; }
-.ring .unknown { stroke-dasharray: 1 5; }
-circle { fill: var(--card); stroke: var(--soft); stroke-width: 1.5; }
-.silent circle { stroke: var(--bad); stroke-dasharray: 3 3; }
+.ring .unknown { stroke: var(--wait); stroke-width: 2; stroke-dasharray: 2 4; }
+circle { fill: var(--card); stroke: var(--ok); stroke-width: 2; }
+.wait circle { stroke: var(--wait); stroke-dasharray: 2 4; }
+.bad circle { stroke: var(--bad); stroke-dasharray: 6 5; }
 text { fill: var(--ink); font-size: 16px; text-anchor: middle; dominant-baseline: central; }
 i { min-width: 1.6em; color: var(--soft); font-style: normal; text-align: right; }
 
@@ -116,6 +117,11 @@ small { font-size: inherit; }
 .key span::before { display: inline-block; width: 12px; height: 12px; margin-right: 5px; border: 1px solid var(--line); background: var(--there); vertical-align: -1px; content: ''; }
 .key .missing::before { background: var(--bad); }
 .key .unknown::before { background: var(--page); }
+.legend { margin-bottom: 4px; }
+.key.legend span::before { width: 22px; height: 0; border: 0 solid var(--ok); border-top-width: 2px; background: none; vertical-align: 4px; }
+.key.legend [class^="node"]::before { width: 14px; height: 14px; box-sizing: border-box; border-width: 2px; border-radius: 50%; vertical-align: -2px; }
+.key.legend :is(.missing, .node-bad)::before { border-color: var(--bad); border-style: dashed; }
+.key.legend :is(.unknown, .node-wait)::before { border-color: var(--wait); border-style: dotted; }
 #cell path { fill: var(--card); }
 .matrix .there { fill: var(--there); }
 .dense { row-gap: 4px; }

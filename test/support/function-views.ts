@@ -11,8 +11,11 @@ export const FAULTS = {
     apart([nodes.slice(0, nodes.length * 0.4)], { code: 'epmd_unreachable', unexpected: true }),
 } satisfies Record<string, (nodes: string[]) => Wiring>
 
-/** A function whose nodes have reported a fault for a while. The last `oldClients` of them send no report. */
-export async function functionOf({ count, fault = 'none', oldClients = 0 }) {
+/**
+ * A function whose nodes have reported a fault for a while. The last `oldClients` of them send no report, and none has
+ * heard of the `newcomer`.
+ */
+export async function functionOf({ count, fault = 'none', oldClients = 0, newcomer = '' }) {
   const { app, clock, put } = setUp({ routes: pageRoutes })
   const nodes = Array.from({ length: count }, (_, index) => `shop@10.0.${index >> 6}.${(index % 64) + 10}`).sort()
   const wiring = FAULTS[fault](nodes)
@@ -23,6 +26,7 @@ export async function functionOf({ count, fault = 'none', oldClients = 0 }) {
     for (const [index, node] of nodes.entries())
       await put(node, { id: '1', meta: { zone: 'a' }, report: reports[index] })
   }
+  if (newcomer) await put(newcomer, { id: '1' })
   clock.pass(2_000)
   return app
 }

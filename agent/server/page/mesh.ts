@@ -3,6 +3,7 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import { type Html, html } from '../../../runtime/page/html.ts'
 import { drawMatrix } from '../../../runtime/page/matrix.ts'
 import type { MeshPicture } from '../../../runtime/page/mesh-picture.ts'
+import { inAddressOrder } from '../../../runtime/page/order.ts'
 import { drawRing, MAX_RING } from '../../../runtime/page/ring.ts'
 import { faultsOf, type MeshFaults, splitByGroup, summarizeMesh } from '../../status/mesh-faults.ts'
 import { isFullyConnected, type MeshReport, type NodeReport } from '../../run/survey.ts'
@@ -33,7 +34,7 @@ export function drawMesh(whole: MeshReport): DrawnMesh {
   const known = drawn.get(whole)
   if (known !== undefined) return known
   const groups = splitByGroup(whole).map(({ group, report }) => {
-    const { nodes } = report
+    const nodes = inAddressOrder(report.nodes)
     const faults = faultsOf(report)
     const draw = nodes.length <= MAX_RING ? drawFew : drawMany
     return { group, report, faults, drawing: nodes.length === 0 ? undefined : draw(nodes, faults) }
@@ -71,7 +72,9 @@ export function describeLinks(node: NodeName, { groups }: DrawnMesh): Html | und
 }
 
 function pictureOf(nodes: readonly NodeReport[], faults: MeshFaults): MeshPicture {
-  const { missing, alone, refusing, silent, gaps } = faults
+  const { alone, refusing, silent, gaps } = faults
+  const missing = new Map(nodes.map(({ node }) => [node, faults.missing.get(node) ?? new Set<NodeName>()]))
+  const unknown = new Set(nodes.flatMap((row) => ('error' in row ? [row.node] : [])))
 
   function labelOf(node: NodeName): string | undefined {
     if (refusing.has(node)) return 'refuses'
@@ -81,7 +84,7 @@ function pictureOf(nodes: readonly NodeReport[], faults: MeshFaults): MeshPictur
     return count > 0 ? `${count} missing` : undefined
   }
 
-  return { missing, alone, unknown: new Set(nodes.flatMap((row) => ('error' in row ? [row.node] : []))), labelOf }
+  return { missing, alone, unknown, labelOf, kindOf: (node) => (labelOf(node) === undefined ? 'ok' : 'bad') }
 }
 
 function drawFew(nodes: readonly NodeReport[], faults: MeshFaults): Html {

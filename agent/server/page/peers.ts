@@ -1,5 +1,6 @@
 import { describeDuration } from '../../../core/schema/duration.ts'
 import { describeCount, type Html, html } from '../../../runtime/page/html.ts'
+import { inAddressOrder } from '../../../runtime/page/order.ts'
 import { matcherOf } from '../../../runtime/page/search.ts'
 import type { UnnamedAddress } from '../../state/facts.ts'
 import { isInUnreachablePair, type PeerConnectionState, type PeerReport } from '../../state/peers.ts'
@@ -53,7 +54,7 @@ export function listFound(
   { search, mesh, now }: { search: string; mesh: DrawnMesh | string; now: number },
 ): Html {
   const matches = matcherOf(search)
-  const found = peers.filter(({ node, state, lastError, removal }) =>
+  const found = inAddressOrder(peers).filter(({ node, state, lastError, removal }) =>
     matches([node, state, lastError?.code, lastError?.message, removal && `removal ${removal.reason}`]),
   )
   const linksOf = (node: string) => (typeof mesh === 'string' ? undefined : describeLinks(node, mesh))
@@ -69,7 +70,7 @@ export function listFound(
 export function listPeers(peers: readonly PeerReport[], now: number): Html {
   if (peers.length === 0) return html`<p class="soft">No node is known yet.</p>`
   return html`${GROUPS.map(([condition, kind, title]) => {
-    const group = peers.filter(({ state }) => state === condition)
+    const group = inAddressOrder(peers.filter(({ state }) => state === condition))
     if (group.length === 0) return undefined
     // The messages of one code differ only in names and addresses. Those of pairs have their own section.
     const causes = Map.groupBy(group, (peer) => (isInUnreachablePair(peer) ? undefined : peer.lastError?.code))

@@ -62,8 +62,8 @@ test('of a large topology the page lists 100 members, and the search finds the o
   const body = await (await appWith('none', source).request('/')).text()
   assert.match(body, /507 members.*and 407 more/s)
   assert.equal(body.match(/<b class="wait">n\d+@h/g)?.length, 2 * 100)
-  assert.doesNotMatch(body, /n99@h/)
-  assert.match(await (await appWith('none', source).request('/?q=N99')).text(), /">n99@h/)
+  assert.doesNotMatch(body, /n499@h/)
+  assert.match(await (await appWith('none', source).request('/?q=N499')).text(), /">n499@h/)
 })
 
 test('a member has its age and its meta, and the search finds it by them', async () => {
@@ -123,6 +123,34 @@ test('the picture shows no connection between two nodes that send no report', as
   const body = await (await (await functionOf({ count: 3, oldClients: 2 })).request('/')).text()
   const lines = (kind: string) => new RegExp(`<path class="${kind}" d="([^"]+)"`).exec(body)?.[1].match(/M/g).length
   assert.deepEqual([lines('there'), lines('unknown'), lines('missing')], [2, 1, undefined])
+})
+
+test('the ring agrees with the list while the members have yet to hear of a new node', async () => {
+  const body = await (await (await functionOf({ count: 3, newcomer: 'shop@10.0.0.9' })).request('/')).text()
+  const lines = (kind: string) => new RegExp(`<path class="${kind}" d="([^"]+)"`).exec(body)?.[1].match(/M/g).length
+  assert.deepEqual([lines('there'), lines('unknown'), lines('missing')], [3, 3, undefined])
+  assert.deepEqual(body.match(/(?<=<g class=")\w+/g), ['wait', 'ok', 'ok', 'ok'])
+  assert.deepEqual(body.match(/(?<=<b class=")\w+(?=">shop@)/g), ['wait', 'ok', 'ok', 'ok'])
+  assert.match(body, /Connections: .*connected.*missing.*unknown/)
+})
+
+test('the page sorts addresses by number', async () => {
+  const sorted = ['a@10.0.0.9', 'a@10.0.0.10', 'a@10.0.2.1', 'b@fd00::9', 'b@fd00::a', 'b@fd00::10', 'c@w-2', 'c@w-10']
+  const members = sorted.toSorted().map(up)
+  const source = looking(async (_options, { now }) => ({ source: 'dns', at: now(), outcome: 'complete', members }))
+  const body = await (await appWith('none', source).request('/')).text()
+  assert.deepEqual(body.match(/(?<=<li data-key=")[^"]+/g).slice(0, sorted.length), sorted)
+})
+
+test('the title has the verdict and the host', async () => {
+  for (const [verdict, cluster] of Object.entries({
+    '✓ connected': {},
+    '! unknown': { oldClients: 1 },
+    '✕ degraded': { fault: 'out' },
+  })) {
+    const body = await (await (await functionOf({ count: 3, ...cluster })).request('https://shop.test/')).text()
+    assert.equal(/<title>(.*)<\/title>/.exec(body)[1], `${verdict}: rollcall at shop.test`)
+  }
 })
 
 test('with auth the page asks for a token, and shows only the topologies of that token', async () => {
