@@ -43,7 +43,7 @@ const CAUSES = new Map([
   ['cookie_rejected', 'the cookies differ'],
   ['port_unreachable', 'the distribution port is unreachable'],
   ['epmd_unreachable', 'the host or its epmd is unreachable'],
-  ['not_registered', "a running node's address does not lead to it, so check the host in its name"],
+  ['not_registered', 'the address does not lead to the node, which has a wrong host in its name or has just stopped'],
   ['dns_nxdomain', "the host in the name does not resolve, or not for the nodes' IP version"],
   ['wrong_node', 'a node with another name responds at the address'],
   ['name_kind_mismatch', 'long and short names are mixed, or a long name has no dot'],
@@ -102,7 +102,7 @@ function describePairs(gaps: readonly Gap[]): HealthReason {
   return { code: 'pair_apart', message: `${pairs[0]} are not connected to each other${others}`, nodes }
 }
 
-/** Only a node that is out can have stopped: any other has a current report, or a peer. */
+/** Only a node that is out can be known to have stopped: any other has a current report, or a peer. */
 function withError(reason: HealthReason, error: string | undefined, { hasStopped = false } = {}): HealthReason {
   if (error === undefined) return { ...reason, message: `${reason.message}.` }
   const cause = hasStopped ? 'the node is not running' : (CAUSES.get(error) ?? 'the dials fail')

@@ -359,7 +359,7 @@ describe('a node that its epmd does not list', () => {
     const cluster = createCluster(nodes)
     cluster.run(70, apart([[misaddressed], [stopped]], NOT_RUNNING), { senders: nodes.slice(0, 3) })
     const messageOf = (node: string) => cluster.health().reasons.find((reason) => reason.nodes.includes(node)).message
-    assert.match(messageOf(misaddressed), /^app@n3 is out .*address does not lead to it.*\(not_registered\)/)
+    assert.match(messageOf(misaddressed), /^app@n3 is out .*address does not lead to the node.*\(not_registered\)/)
     assert.match(messageOf(stopped), /^app@n4 is out .*not running \(not_registered\)/)
   })
 
@@ -367,6 +367,6 @@ describe('a node that its epmd does not list', () => {
     const nodes = nodesOf(4)
     const cluster = createCluster(nodes)
     cluster.run(10, apart([nodes.slice(2)], NOT_RUNNING))
-    assert.match(cluster.health().message, /split .*address does not lead to it/)
+    assert.match(cluster.health().message, /split .*address does not lead to the node/)
   })
 })
