@@ -309,6 +309,23 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     await shows(page, 'shop@10.0.0.10')
   })
 
+  it('of a function has the host that the reader sees in its title, and no verdict without a response', async (t) => {
+    const app = await functionOf({ count: 3 })
+    let isDown = false
+    const proxy = (request: Request) =>
+      isDown
+        ? new Response('Bad Gateway', { status: 502 })
+        : app.request(request.url.replace(/\/\/[^/]+/, '//upstream'))
+    const listener = getRequestListener(proxy, { overrideGlobalObjects: false })
+    const untilTheEnd = { after: (stop) => servers.push(stop) }
+    const { url } = await serveLoopback(untilTheEnd, (request, response) => void listener(request, response))
+    const page = await open(t, url, { expected: /status of 502/ })
+    assert.equal(await page.title(), `✓ connected: rollcall at ${new URL(url).host}`)
+    isDown = true
+    await page.type('#search', 'a')
+    await page.waitForFunction('document.title.startsWith("! no response")')
+  })
+
   it('of a function that is mounted in a Hono app loads its files, and takes a token', async (t) => {
     const app = new Hono().route('/discovery', createApp({ ...parseConfig(WITH_AUTH, ORIGIN), log: createFakeLog() }))
     const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false })
