@@ -3,9 +3,10 @@ import { DEPLOYS } from './deploys.ts'
 import { FAULTS } from './faults.ts'
 import { OUTAGES } from './outages.ts'
 import { REMOVALS } from './removals.ts'
+import { REPORTS } from './reports.ts'
 
 /** The longest come first. */
-export const SCENARIOS: readonly Scenario[] = [...FAULTS, ...REMOVALS, ...DEPLOYS, ...OUTAGES]
+export const SCENARIOS: readonly Scenario[] = [...REPORTS, ...FAULTS, ...REMOVALS, ...DEPLOYS, ...OUTAGES]
   .flatMap((scenario) => (scenario.alsoWithRegistry ? [scenario, withRegistry(scenario)] : scenario))
   .flatMap((scenario) => (scenario.alsoTalking ? [scenario, talking(scenario)] : scenario))
 
