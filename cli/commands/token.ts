@@ -1,5 +1,5 @@
-// `rollcall token`: prints a new token, its entry for `auth`, and the steps to put it to use. It cannot know who the token
-// is for, so without `--verbs` it also prints the command for monitors and the one for nodes.
+// `rollcall token`: prints a new token, its entry for `auth`, and the steps to put it to use. It cannot know who the
+// token is for, so without `--verbs` it also prints the command for monitors and the one for nodes.
 import { existsSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { stringify } from 'yaml'

@@ -152,7 +152,7 @@ describe('a round logs an error, which cron mails', () => {
 describe('a round whose sources list nobody', () => {
   const empty = async (context) => ({ ...(await complete()(context)), reason: 'no instance has the tag app=shpo' })
 
-  async function errorsOf(looks: (typeof empty)[], { state = undefined, policy = {} }): Promise<string[]> {
+  async function errorsOf(looks: (typeof empty)[], { state, policy = {} }): Promise<string[]> {
     const web = { sources: [{ static: { nodes: [] } }], policy }
     const config = parseConfig({ node: 'a@h', topologies: { web }, agent: { state } }, { file: 'test', env: {} })
     const errors = []

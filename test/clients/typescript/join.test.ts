@@ -219,7 +219,7 @@ describe('the peers of a service', () => {
     const outsider = await world.start(9, { name: 'api@10.0.0.1', address: { host: '203.0.113.9', port: 9 } })
     const [first] = await world.startAll(1, 2)
     assert.deepEqual(first.ports(), [2])
-    for (const each of [first, outsider]) assert.match(messagesOf(each).join('\n'), /^.* outside .*"203.0.113.9"$/)
+    for (const each of [first, outsider]) assert.match(messagesOf(each).join('\n'), /^.* outside .*subnet's range.*$/)
   })
 
   it('keep a name that two services have, and both of those warn', async (t) => {
