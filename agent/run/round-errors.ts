@@ -10,7 +10,8 @@ import { listWithCodes } from '../state/formation.ts'
 import type { Snapshot } from '../state/snapshot.ts'
 import type { Discovery } from './discover.ts'
 
-// A service retries these within seconds, and reports its recovery. After a round they last until the next one, which cannot know of them.
+// A service retries these within seconds, and reports its recovery. After a round they last until the next one,
+// which cannot know of them.
 const LASTING_FAULTS = new Set<unknown>(['registration_failed', 'state_not_written', 'lease_too_short'])
 // The codes with which a function, an HTTP API, AWS or PostgreSQL refuses the credentials.
 const REFUSED = /^(unauthenticated|(\w+_)?forbidden|http_40[13]|credentials_refused|postgres_refused)$/

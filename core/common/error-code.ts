@@ -11,6 +11,7 @@ export type ErrorCode =
   | 'members_skipped'
   | 'outside_hosts'
   | 'lease_too_short'
+  | 'source_empty'
   // The agent and its node
   | 'config'
   | 'duration_without_unit'

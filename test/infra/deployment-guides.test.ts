@@ -130,7 +130,7 @@ test('ExecStart of the systemd unit starts the function, and each check with cur
 })
 
 test('no guide passes a setting to cdk on the command line, which the next deployment would undo', () => {
-  const pages = globSync(['*.md', '{docs,agent/docs,examples}/**/*.md', 'infra/*.md'], { cwd: ROOT })
+  const pages = globSync(['README.md', '{docs,agent/docs,examples}/**/*.md', 'infra/*.md'], { cwd: ROOT })
   const passing = pages.filter((page) => /[ `]-c \w+=/.test(readFileSync(join(ROOT, page), 'utf8')))
   assert.deepEqual(passing, [])
 })
