@@ -167,7 +167,7 @@ describe('a round whose sources list nobody', () => {
 
   test("logs an error with the source's reason, from the second such run on", async (t) => {
     const state = join(await directoryWith(t), 'state.json')
-    const errors = await errorsOf([empty, complete('a@h'), empty, empty], { state })
+    const errors = await errorsOf([empty, complete('a@h', 'b@h'), empty, empty], { state })
     assert.deepEqual(errors.slice(0, 3), ['', '', ''])
     assert.match(errors[3], /list no node.*app=shpo/)
   })
