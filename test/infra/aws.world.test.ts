@@ -207,8 +207,14 @@ test('the network of a controller needs the ids of both subnets and security gro
     subnetIds: ['subnet-1', 'subnet-2'],
     securityGroupIds: ['sg-3'],
   })
-  assert.throws(() => networkOf({ subnets: 'subnet-1' }), { code: 'usage', message: /missing.*-c securityGroups=sg-/ })
-  assert.throws(() => networkOf({ subnets: 'vpc-1' }), { code: 'usage', message: /vpc-1.*cdk\.json: "subnets": \["subnet-/ })
+  assert.throws(() => networkOf({ subnets: 'subnet-1' }), {
+    code: 'usage',
+    message: /missing.*cdk\.json: "securityGroups": \["sg-/,
+  })
+  assert.throws(() => networkOf({ subnets: 'vpc-1' }), {
+    code: 'usage',
+    message: /vpc-1.*cdk\.json: "subnets": \["subnet-/,
+  })
 })
 
 describe('the table of a registry', () => {
