@@ -41,11 +41,12 @@ export const statusPage: ExportedRoute = async (caches, { request, authorization
     if (registry?.options.store === 'durable-object') objectRequests += 2
     // Each may wait for the sources.
     const [members, judged] = await Promise.all([get(`${path}/members?times=true`), get(`${path}/health`)])
-    const body = (await members.json()) as MembersDocument & { detail: string }
+    const body = (await members.json()) as MembersDocument & { code?: string; detail: string }
     const health = await readHealth(judged)
     statuses.add(health?.status ?? 'unknown')
     // There is no list until a source has responded. The health then says why none has.
-    if (!members.ok) return describeProblem(topology, { detail: health?.message ?? body.detail })
+    if (body.code === 'no_answer_yet' && health) return describeProblem(topology, { detail: health.message })
+    if (!members.ok) return describeProblem(topology, body)
     const list =
       registry !== undefined && body.members.length === 0
         ? describeStart(origin, `${path}/members`, authorization)

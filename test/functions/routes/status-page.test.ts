@@ -171,6 +171,14 @@ test('with auth the page asks for a token, and shows only the topologies of that
   assert.doesNotMatch(page, /secret/)
 })
 
+test('a refused request for the members shows its own error, and not the health', async () => {
+  const app = await functionOf({ count: 3 })
+  const refusal = () => Response.json({ code: 'rate_limited', detail: 'Too many requests.' }, { status: 429 })
+  const get = async (path: string) => (path.includes('/members') ? refusal() : await app.request(path))
+  const { body } = await statusPage([], { authorization: undefined, get })
+  assert.match(body, /class="bad">Too many requests/)
+})
+
 test('without auth in the config the page says so', async () => {
   const response = await appWith(undefined).request('/')
   assert.equal(response.status, 503)
