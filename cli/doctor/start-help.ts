@@ -6,7 +6,8 @@ import { basenameOf, hostOf, isLoopback, type NodeName } from '../../core/model/
 import { EPMD_PORT } from '../../beam/epmd/client.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import { epmdOf } from '../../agent/distributions/erlang/diagnosis.ts'
-import { addressLines, NODE_ADDRESS } from '../shared/node-address.ts'
+import { TEMPLATES } from '../init/templates.ts'
+import { shellWord } from '../shared/shell-word.ts'
 
 /** How to start a node so that the others can connect to it. */
 export interface StartHelp {
@@ -22,6 +23,10 @@ export interface StartHelp {
 
 // The cookie is a secret, so the help never shows it.
 const COOKIE = '"$RELEASE_COOKIE"'
+const SCRIPT = TEMPLATES.namingScript.trimEnd()
+// Programs get the whole script, so that their lines need no other file. People get these lines instead.
+const EMBEDDED_SCRIPT = `# Copy clients/erlang/rollcall/priv/node-name.sh from the rollcall package to rel/.
+<%= File.read!("rel/node-name.sh") %>`
 
 /** Returns how to start these nodes, with the first one as the example, or undefined if there are none. `isLong` is the cluster's kind of name. */
 export function startHelpFor(
@@ -39,7 +44,6 @@ export function startHelpFor(
     protocol !== 'inet_tcp' && `-proto_dist ${protocol}`,
     beam.tls !== undefined && '-ssl_dist_optfile /etc/mesh/ssl.conf',
   ].filter((flag) => flag !== false)
-  const own = ownHost(host, isLong)
   return {
     nodes,
     variables: {
@@ -49,21 +53,19 @@ export function startHelpFor(
       ...(port !== EPMD_PORT && { ERL_EPMD_PORT: String(port) }),
       ...(flags.length > 0 && { ERL_FLAGS: flags.join(' ') }),
     },
-    envFile: [
-      ...(own === NODE_ADDRESS ? addressLines() : []),
-      `export RELEASE_DISTRIBUTION=${kind}`,
-      `export RELEASE_NODE="${basenameOf(node)}@${own}"`,
-    ],
+    envFile: namingLines(basenameOf(node), host, kind),
     iex: `iex --${kind} ${node} --cookie ${COOKIE} -S mix`,
     erl: `erl -${kind} ${node} -setcookie ${COOKIE}`,
   }
 }
 
-/** A shell expression for the machine's host, in the same form as in the other nodes' names. */
-function ownHost(host: string, isLong: boolean): string {
-  if (isLoopback(host)) return host
-  if (isIP(host) !== 0 || host === 'ADDRESS') return NODE_ADDRESS
-  return isLong ? '$(hostname -f)' : '$(hostname -s)'
+/** The lines that give each machine's node a name in the same form as the other nodes have. */
+function namingLines(basename: string, host: string, kind: 'name' | 'sname'): string[] {
+  const isAddress = isIP(host) !== 0 || host === 'ADDRESS'
+  if (isAddress && !isLoopback(host)) return [`node_basename=${shellWord(basename)}`, ...SCRIPT.split('\n')]
+  const hostname = kind === 'name' ? '$(hostname -f)' : '$(hostname -s)'
+  const own = isLoopback(host) ? host : hostname
+  return [`export RELEASE_DISTRIBUTION=${kind}`, `export RELEASE_NODE="${basename}@${own}"`]
 }
 
 /** Formats the help as lines of text. */
@@ -78,7 +80,7 @@ export function describeStart({ nodes, variables, envFile, iex, erl }: StartHelp
       Object.entries(variables).map(([name, value]) => `${name}=${value.includes(' ') ? `"${value}"` : value}`),
     ),
     '  or only the name, for all machines, in rel/env.sh.eex (mix release.init creates it):',
-    ...indent(envFile),
+    ...indent(envFile.join('\n').replace(SCRIPT, EMBEDDED_SCRIPT).split('\n')),
     '  in a shell, with that RELEASE_COOKIE:',
     ...indent([iex, erl]),
   ]

@@ -4,7 +4,7 @@
 import type { NodeName } from '../../core/model/node-name.ts'
 import { listNames } from '../../core/common/excerpt.ts'
 import { bootFlags, extendSyncNodes } from '../shared/boot-flags.ts'
-import { exportFlags } from './node-notes.ts'
+import { exportFlags, VM_ARGS_SRC } from './node-notes.ts'
 import type { ProjectFile } from './project/project-files.ts'
 import type { ReleaseSettings } from './project/release.ts'
 import { section } from './report.ts'
@@ -54,7 +54,9 @@ function literalLines(flags: readonly string[], startedBy: ReleaseSettings['star
 
 /** Neither `erl` nor a Mix release expands variables in vm.args. */
 function expandedLines(flags: readonly string[], startedBy: ReleaseSettings['startedBy']): ReleaseLines {
-  if (startedBy === 'relx') return { place: "config/vm.args.src (the release's vm_args_src)", lines: flags }
+  if (startedBy === 'relx') {
+    return { place: `config/vm.args.src (which needs ${VM_ARGS_SRC} in place of vm_args)`, lines: flags }
+  }
   if (startedBy !== 'mix') return scriptLines(flags)
   return {
     place: 'rel/env.sh.eex (mix release.init creates it)',

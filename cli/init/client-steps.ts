@@ -4,10 +4,9 @@
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import type { Step } from '../shared/steps.ts'
-import { basenameIn, sourcesOf, topologiesOf } from './function-config.ts'
-import { addressNamingNotes } from './node-notes.ts'
+import { sourcesOf, topologiesOf } from './function-config.ts'
+import { nameStep } from './name-step.ts'
 import type { InitOutput } from './output.ts'
-import { differ } from './project/disagreement.ts'
 import type { BeamProject } from './project/project.ts'
 import type { ReleaseSettings } from './project/release.ts'
 import { buildsWithoutRel } from './project/settings.ts'
@@ -70,7 +69,11 @@ export function clientSteps({ directory, served, project, release }: ClientConte
   return {
     files: language === 'gleam' ? { [`${directory}/cluster.gleam`]: gleamModule(settings) } : {},
     libraries: { [client]: TEMPLATES.client },
-    steps: [...STEPS[language ?? 'elixir'](settings), nameStep(served, project, release), imageStep(settings, project)],
+    steps: [
+      ...STEPS[language ?? 'elixir'](settings),
+      nameStep({ served, project, release, client: settings.path }),
+      imageStep(settings, project),
+    ],
     remarks,
   }
 }
@@ -142,25 +145,4 @@ function gleamModule({ topology, registers }: ClientSettings): string {
   return TEMPLATES.gleamModule
     .replace('Register(True)', `Register(${registers ? 'True' : 'False'})`)
     .replace('Topology("web")', () => `Topology(${topology})`)
-}
-
-/** A function cannot ask the nodes for their names, so these must be the ones that its sources build or list. */
-function nameStep(served: RawConfig, project: BeamProject, release: ReleaseSettings): Step {
-  const [[, topology] = ['', {}]] = topologiesOf(served)
-  const basename = basenameIn(served)
-  if (basename === undefined && !sourcesOf(topology).some((source) => 'registry' in source)) {
-    return ['Each node needs the name that the source lists for it.']
-  }
-  const rule =
-    basename === undefined
-      ? 'Each node needs its own name, with a host that the others can reach.'
-      : `Each node must be named ${basename}@<the host that the source lists>.`
-  const isKnown = release.node !== undefined && !release.isNameDisputed && !differ(release.compared.basename.claims)
-  const current = isKnown ? [`Compare that with the name in this project: ${release.node}`] : []
-  if (isKnown && release.host !== undefined) return [rule, ...current]
-  // The basename may be a variable of the function, or other text that a script would evaluate.
-  if (/[^\w-]/.test(basename ?? '')) return [rule, ...current]
-  const startedBy = release.startedBy ?? 'mix'
-  const releaseName = startedBy === 'mix' ? '<%= @release.name %>' : (project.release ?? 'app')
-  return [rule, ...current, ...addressNamingNotes(basename ?? releaseName, { ...release, startedBy })]
 }

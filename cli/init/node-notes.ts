@@ -1,16 +1,19 @@
 // The notes on what the nodes themselves need: a name and the cookie, in the form that the project's release reads.
 // If their names vary, the source needs a pattern for them.
-import { addressLines, NODE_ADDRESS } from '../shared/node-address.ts'
 import type { ReleaseSettings } from './project/release.ts'
 import type { Clustering } from './project/clustering.ts'
-import { differ, disagreementNotes } from './project/disagreement.ts'
+import { disagreementNotes } from './project/disagreement.ts'
 import { section } from './report.ts'
 import { isForProduction } from './strategies/choose.ts'
 import { strategyNamed } from './strategies/table.ts'
 import { translate } from './strategies/translate.ts'
 
 const PER_INSTANCE = /POD_NAME|hostname|MACHINE_ID|ALLOC_ID|RANDOM|UUID/i
-const indent = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`)
+
+/** The flag that gives a node the cookie in RELEASE_COOKIE. */
+export const COOKIE_FLAG = '-setcookie ${RELEASE_COOKIE}'
+/** The relx option without which a release ignores its vm.args.src. The template of `rebar3 new release` lacks it. */
+export const VM_ARGS_SRC = '{vm_args_src, "./config/vm.args.src"}'
 
 /** A name that a platform's nodes need. */
 interface WantedName {
@@ -18,43 +21,27 @@ interface WantedName {
   /** With shell variables. */
   readonly node: string
   readonly flags?: readonly string[]
-  /** The lines of a script that set those variables. */
-  readonly setup?: readonly string[]
 }
 
 /** Says how to give the nodes this name, and the cookie in RELEASE_COOKIE. */
-export function namingNotes(
-  { kind, node, flags = [], setup = [] }: WantedName,
-  { startedBy }: ReleaseSettings,
-): string[] {
+export function namingNotes({ kind, node, flags = [] }: WantedName, { startedBy }: ReleaseSettings): string[] {
   if (startedBy === undefined) return ['docs/guides/node-names.md says how to name the nodes in each language.']
   if (startedBy === 'mix') {
-    const variables = [`export RELEASE_DISTRIBUTION=${kind}`, `export RELEASE_NODE="${node}"`]
-    return [
-      'In rel/env.sh.eex (mix release.init creates it):',
-      ...indent([...setup, ...variables, ...(flags.length > 0 ? [exportFlags(flags)] : [])]),
-    ]
+    return section('In rel/env.sh.eex (mix release.init creates it):', [
+      `export RELEASE_DISTRIBUTION=${kind}`,
+      `export RELEASE_NODE="${node}"`,
+      ...(flags.length > 0 ? [exportFlags(flags)] : []),
+    ])
   }
-  const all = [`-${kind} ${node}`, '-setcookie ${RELEASE_COOKIE}', ...flags]
-  const script = 'In the script that starts the node:'
-  if (startedBy === 'command') return section(script, [...setup, exportFlags(all)])
-  return [...section('In config/vm.args.src, which is the vm_args_src of the release:', all), ...section(script, setup)]
+  const all = [`-${kind} ${node}`, COOKIE_FLAG, ...flags]
+  return startedBy === 'command' ? section('In the script that starts the node:', [exportFlags(all)]) : relxNotes(all)
 }
 
-/** Says how to name each node after the address of its machine. */
-export function addressNamingNotes(basename: string, release: ReleaseSettings): string[] {
-  const { startedBy, compared } = release
-  const { claims } = compared.protocol
-  // Only a Mix release tells the lines where its vm.args is.
-  const lines = addressLines(startedBy === 'mix' || differ(claims) ? undefined : claims[0]?.value)
-  // vm.args.src can read a variable, but cannot run a command.
-  const wanted: WantedName =
-    startedBy === 'relx'
-      ? { kind: 'name', node: `${basename}@\${NODE_IP}`, setup: [...lines, `export NODE_IP="${NODE_ADDRESS}"`] }
-      : { kind: 'name', node: `${basename}@${NODE_ADDRESS}`, setup: lines }
+/** Says how a rebar3 release gets flags that contain variables. */
+export function relxNotes(flags: readonly string[]): string[] {
   return [
-    "These lines use the machine's address as the host. Put them after any line that exports flags for erl.",
-    ...namingNotes(wanted, release),
+    ...section('In config/vm.args.src, with the flags of config/vm.args except for its name and cookie:', flags),
+    ...section('In rebar.config, under relx, in place of any vm_args:', [VM_ARGS_SRC]),
   ]
 }
 
@@ -65,7 +52,7 @@ export function cookieNotes({ startedBy, cookieFiles, readsCookie }: ReleaseSett
   }
   return readsCookie || startedBy === undefined
     ? []
-    : ['Only a Mix release reads RELEASE_COOKIE by itself. Start these nodes with -setcookie ${RELEASE_COOKIE}.']
+    : [`Only a Mix release reads RELEASE_COOKIE by itself. Start these nodes with ${COOKIE_FLAG}.`]
 }
 
 /** The line of a shell script that passes these flags to `erl`. */

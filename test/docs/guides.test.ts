@@ -85,8 +85,15 @@ test('the sidecar of examples/ecs.md does not stop the task when it exits, and h
   const page = await readDocument('examples/ecs.md')
   const { essential, restartPolicy, command } = JSON.parse(blocks(page, 'json').at(-1) ?? '')
   assert.deepEqual([essential, restartPolicy.enabled], [false, true])
-  const [, host] = /export RELEASE_NODE=".*@(.*)"/.exec(await guide('node-names')) ?? []
-  assert.equal(command.at(-1), `. /node-address.sh && RELEASE_NODE=shop@${host} exec rollcall agent`)
+  const script = command
+    .at(-1)
+    .replace('/node-name.sh', 'clients/erlang/rollcall/priv/node-name.sh')
+    .replace('rollcall agent', 'printenv RELEASE_NODE')
+  const { stdout } = await run('/bin/sh', ['-c', script], {
+    cwd: new URL('../..', import.meta.url),
+    env: { PATH: process.env.PATH },
+  })
+  assert.match(stdout, /^shop@[\da-f.:]+\n$/)
 })
 
 test('the Cloud Run command gives the server each variable that it and its config read', async () => {

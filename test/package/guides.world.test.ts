@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { appendFile, mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises'
+import { appendFile, copyFile, mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { after, describe, it, type TestContext } from 'node:test'
 import { serveAws } from '../support/aws-server.ts'
@@ -37,7 +37,10 @@ async function buildRelease(name: string, page?: string, vmArgs = ''): Promise<s
   await mix('release.init')
   if (page !== undefined) {
     const lines = blocks(page, 'sh').filter((block) => /export RELEASE_NODE|ROLLCALL_CONTROLLER/.test(block))
-    const naming = page.includes('/node-names.md)') ? blocks(await guide('docs/guides/node-names.md'), 'sh') : []
+    const naming = page.includes('/node-names.md)')
+      ? blocks(await guide('docs/guides/node-names.md'), 'eex').slice(1)
+      : []
+    await copyFile(join(root, 'clients/erlang/rollcall/priv/node-name.sh'), join(cwd, 'rel/node-name.sh'))
     await appendFile(join(cwd, 'rel/env.sh.eex'), [...naming, ...lines].join(''))
   }
   await appendFile(join(cwd, 'rel/vm.args.eex'), vmArgs)

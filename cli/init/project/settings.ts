@@ -1,7 +1,6 @@
 // The settings of the distribution can stand in vm.args, a script, a Dockerfile or the environment that a platform defines. This turns each of
 // these into the same plain text, `NAME=value` and `-flag value`, which release.ts searches.
 import { posix } from 'node:path'
-import { addressLines } from '../../shared/node-address.ts'
 import type { ProjectFile, ProjectFiles } from './project-files.ts'
 
 /** Environment variables by name. A value is undefined if it comes from elsewhere, such as a secret. */
@@ -12,15 +11,19 @@ const SCRIPT_SEARCH = { depth: 2, skip: ['node_modules', 'deps', '_build'] }
 // An image starts one script, or two.
 const MAX_SCRIPTS = 10
 const SHELL_COMMENT = /(^|[ \t])#.*/gm
-// Their conditions and their IPv6 flag depend on the machine, and say nothing about the project.
-const ADDRESS_LINES: ReadonlySet<string> = new Set(addressLines().map((line) => plainText(line, SHELL_COMMENT).trim()))
+// The client's naming script: embedded with EEx, sourced or pasted. Its conditions and its IPv6 flag depend on the
+// machine, and say nothing about the project.
+const NAMING_SCRIPT =
+  /^ ?<%=.*\bnode-name\.sh\b.*|(?<=^| )\. \S*\bnode-name\.sh\b|node_addresses\(\) [^]{0,5000}?export RELEASE_NODE RELEASE_DISTRIBUTION/m
+// The part of it that 0.5.0 printed. The project's own lines for the name follow.
+const ADDRESS_LINES = /node_addresses\(\) [^]{0,2000}?inet6_tcp ;; esac ;;\s+esac/
 
-/** A script or an arguments file as plain text, without the lines that `init` prints to find the node's address. */
+/** A script or an arguments file as plain text. The naming script becomes the two defaults that it sets. */
 export function plainSettings({ file, text }: ProjectFile): ProjectFile {
-  const comment = /\.config(\.src)?$/.test(file) ? /%.*/g : SHELL_COMMENT
-  const lines = plainText(text, comment).split('\n')
-  const own = text.includes('node_addresses') ? lines.filter((line) => !ADDRESS_LINES.has(line.trim())) : lines
-  return { file, text: own.join('\n') }
+  const plain = plainText(text, /\.config(\.src)?$/.test(file) ? /%.*/g : SHELL_COMMENT)
+  const basename = /\bnode_basename=([\w-]+)/.exec(plain)?.[1] ?? '<%= release.name %>'
+  const defaults = `RELEASE_DISTRIBUTION=\${RELEASE_DISTRIBUTION:-name} RELEASE_NODE=\${RELEASE_NODE:-${basename}@$node_ip}`
+  return { file, text: plain.replace(NAMING_SCRIPT, () => defaults).replace(ADDRESS_LINES, '') }
 }
 
 /** Removes comments, quotes and extra spaces, and joins continued lines. */

@@ -26,7 +26,7 @@ defmodule Rollcall.MixProject do
   # Hex derives the build tools from these files. Gleam uses one of those tools, so it needs no gleam.toml.
   # The release workflow adds the README.
   defp package do
-    [files: ["src", "mix.exs", "rebar.config", "README.md", "LICENSE"], licenses: ["MIT"], links: links()]
+    [files: ["src", "priv", "mix.exs", "rebar.config", "README.md", "LICENSE"], licenses: ["MIT"], links: links()]
   end
 
   # Hex publishes what `mix docs` writes. EDoc comes with OTP, so the client needs no dependency for that.

@@ -115,12 +115,13 @@ test('a node that cannot join gets the settings to start it with', () => {
   const settings = [
     'RELEASE_DISTRIBUTION=name',
     'RELEASE_NODE=app@10.0.0.5',
-    'RELEASE_NODE="app@$node_ip"',
+    'node_basename=app',
+    '<%= File.read!("rel/node-name.sh") %>',
     'iex --name app@10.0.0.5',
     'erl -name app@10.0.0.5',
   ]
   for (const setting of settings) assert.ok(text.includes(setting), text)
-  assert.doesNotMatch(text, /secret/)
+  assert.doesNotMatch(text, /secret|awk/)
   const safe = help(['app@fd00::5'], { tls: {}, epmd: { port: 4370 } })?.variables
   assert.deepEqual(
     [safe?.['ERL_FLAGS'], safe?.['ERL_EPMD_PORT']],

@@ -355,8 +355,9 @@ describe('rollcall init kubernetes', () => {
     assert.match(await outputFor(''), /init found no RELEASE_NODE/)
     assert.match(await outputFor('export RELEASE_NODE="shop@$(hostname -f)"'), /RELEASE_NODE has a host name/)
     assert.doesNotMatch(await outputFor('export RELEASE_NODE="shop@${POD_IP}"'), /RELEASE_NODE/)
-    const fromGuide = blocks(await readDocument('docs/guides/node-names.md'), 'sh').join('')
-    assert.doesNotMatch(await outputFor(fromGuide), /RELEASE_NODE|hostname -i/)
+    for (const fromGuide of blocks(await readDocument('docs/guides/node-names.md'), 'eex')) {
+      assert.doesNotMatch(await outputFor(fromGuide), /RELEASE_NODE|hostname -i/)
+    }
   })
 
   it('gives no role to a controller that only asks DNS', async (t) => {

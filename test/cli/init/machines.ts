@@ -1,5 +1,6 @@
 // Machines on which the printed naming lines run: each has its own interfaces, hostname and /etc/hosts.
 import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { generateFunctionFiles } from '../../../cli/init/function.ts'
@@ -9,6 +10,11 @@ import { ARCHIVE } from './projects.ts'
 
 const REGISTRY = 'topologies: { web: { sources: [{ registry: { store: durable-object } }] } }'
 
+export const CLIENT = join(import.meta.dirname, '../../../clients/erlang/rollcall')
+export const NAMING_SCRIPT = readFileSync(join(CLIENT, 'priv/node-name.sh'), 'utf8')
+/** What 0.5.0 printed for rel/env.sh.eex. */
+export const LINES_OF_0_5 = readFileSync(join(import.meta.dirname, 'env-0.5.0.sh.eex'), 'utf8')
+
 /** What `rollcall init worker` prints in this project. */
 export async function workerNotes(t: TestContext, project: Record<string, string>): Promise<string> {
   const directory = await directoryWith(t, { 'rollcall.yaml': REGISTRY, ...project })
@@ -17,7 +23,7 @@ export async function workerNotes(t: TestContext, project: Record<string, string
   return notes.join('\n')
 }
 
-/** The shell lines in these notes that name the node. */
+/** The lines in these notes that name the node. */
 export function namingScript(notes: string): string {
   return `${linesBelow(notes, 'In (?:rel/env|the script)').join('\n')}\n`
 }

@@ -5,8 +5,8 @@ import { promisify } from 'node:util'
 import { missingNamespaces } from '../../support/namespaces.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { directoryWith } from '../set-up.ts'
-import { namingScript, pathWith, withHostname, withInterfaces, workerNotes } from './machines.ts'
-import { GLEAM, PHOENIX, REBAR } from './projects.ts'
+import { CLIENT, NAMING_SCRIPT, namingScript, pathWith, withHostname, withInterfaces, workerNotes } from './machines.ts'
+import { GLEAM, REBAR } from './projects.ts'
 
 interface Machine {
   readonly links: readonly string[]
@@ -18,7 +18,8 @@ interface Machine {
 
 interface Situation extends Machine {
   readonly address: string
-  readonly warns?: boolean
+  /** What a start prints on stderr. */
+  readonly warning?: RegExp
   readonly addsFlag?: boolean
 }
 
@@ -30,6 +31,9 @@ const SYSTEMS = { 'dash without ip': SLIM, 'bash with iproute2': SERVER, BusyBox
 const IPV6 = '-proto_dist inet6_tcp'
 const DUAL = ['eth0 10.0.0.5/24 fd00::5/64 2001:db8::5/64']
 const DOCKER = ['docker0 172.17.0.1/16 fd12::1/64', 'br-0123456789ab 192.168.16.1/20']
+const NOT_PRIVATE = /^rollcall: no private address found.*RELEASE_NODE=shop@<address>\.\n$/
+// A DigitalOcean droplet: no peer reaches the private address of eth0.
+const DROPLET = { links: ['eth0 203.0.113.1/24 10.19.0.5/16', 'eth1 10.114.0.2/20'] }
 const SITUATIONS: Record<string, Situation> = {
   'a hostname that maps to loopback, and no default route': { links: ['eth0 10.0.0.5/24'], address: '10.0.0.5' },
   'Docker bridges': { links: [...DOCKER, 'eth0 192.168.1.1/24'], address: '192.168.1.1' },
@@ -39,7 +43,19 @@ const SITUATIONS: Record<string, Situation> = {
     links: ['eth0 10.0.0.5/24', 'eth1 10.0.1.5/24'],
     hosts: '10.0.1.5 web.test web',
     address: '10.0.1.5',
+    warning: /^rollcall: several private addresses found\. The node name uses 10\.0\.1\.5, not 10\.0\.0\.5\. .*\n$/,
   },
+  'two private networks': {
+    ...DROPLET,
+    address: '10.19.0.5',
+    warning: /^.* uses 10\.19\.0\.5, not 10\.114\.0\.2\. To choose, set RELEASE_NODE=shop@<address>\.\n$/,
+  },
+  'three public addresses': {
+    links: ['eth0 203.0.113.5/24', 'eth1 198.51.100.5/24', 'eth2 192.0.2.5/24'],
+    address: '203.0.113.5',
+    warning: /^rollcall: no private address found.* 203\.0\.113\.5, not 198\.51\.100\.5 or 192\.0\.2\.5\. .*\n$/,
+  },
+  'one address on two interfaces': { links: ['eth0 10.0.0.5/24', 'eth1 10.0.0.5/32'], address: '10.0.0.5' },
   'an outdated /etc/hosts': { links: DUAL, hosts: '10.0.0.9 web', address: '10.0.0.5' },
   'a public default route and a private interface': {
     links: ['eth0 203.0.113.5/24', 'eth1 10.0.0.5/32'],
@@ -54,7 +70,11 @@ const SITUATIONS: Record<string, Situation> = {
   },
   'a shared address on lo': { links: DUAL, setup: 'ip addr add 10.9.9.9/32 dev lo', address: '10.0.0.5' },
   "Fargate's interfaces": { links: ['eth0 169.254.172.2/22', 'eth1 100.64.0.5/24'], address: '100.64.0.5' },
-  'a public address and Docker': { links: [...DOCKER, 'eth0 203.0.113.5/24'], address: '203.0.113.5', warns: true },
+  'a public address and Docker': {
+    links: [...DOCKER, 'eth0 203.0.113.5/24'],
+    address: '203.0.113.5',
+    warning: NOT_PRIVATE,
+  },
   'dual stack': { links: DUAL, vmArgs: `# ${IPV6}`, address: '10.0.0.5' },
   'dual stack and the IPv6 flag in a variable': { links: DUAL, env: [`ERL_FLAGS=${IPV6}`], address: 'fd00::5' },
   'dual stack and the IPv6 flag in vm.args': { links: DUAL, vmArgs: IPV6, address: 'fd00::5' },
@@ -62,60 +82,82 @@ const SITUATIONS: Record<string, Situation> = {
   'only public IPv6 and link-local IPv4': {
     links: ['eth0 169.254.172.2/22', 'eth1 2001:db8::5/64'],
     address: '2001:db8::5',
-    warns: true,
+    warning: NOT_PRIVATE,
     addsFlag: true,
   },
   'only IPv6, but TLS over IPv4': {
     links: ['eth0 fd00::5/64'],
     vmArgs: '-proto_dist inet_tls',
     address: '127.0.0.1',
-    warns: true,
+    warning: NOT_PRIVATE,
   },
-  'only IPv4, but the IPv6 flag': { links: ['eth0 10.0.0.5/24'], vmArgs: IPV6, address: '::1', warns: true },
-  'no network': { links: [], address: '127.0.0.1', warns: true },
+  'only IPv4, but the IPv6 flag': { links: ['eth0 10.0.0.5/24'], vmArgs: IPV6, address: '::1', warning: NOT_PRIVATE },
+  'no network': { links: [], address: '127.0.0.1', warning: NOT_PRIVATE },
 }
 
 async function run(t: TestContext, script: string, machine: Machine, programs: Record<string, string> = SLIM) {
   const { links, hosts, setup, env = [], vmArgs } = machine
   const release = await directoryWith(t, vmArgs === undefined ? {} : { 'vm.args': vmArgs })
-  const variables = [`PATH=${await pathWith(t, programs)}`, `REL_VSN_DIR=${release}`, ...env]
+  const variables = [`PATH=${await pathWith(t, programs)}`, `REL_VSN_DIR=${release}`, 'RELEASE_NAME=shop', ...env]
   const strict = programs.sh === 'dash' ? ['-eu'] : ['-euo', 'pipefail']
   const [first, ...enter] = [...withInterfaces(links, setup), ...(await withHostname(t, hosts))]
   return await promisify(execFile)(first, [...enter, 'env', '-i', ...variables, 'sh', ...strict, '-c', script])
 }
 
-describe('the lines that init prints name the node', {
+describe('the naming script names the node', {
   skip: missingNamespaces() || missingPrograms('busybox'),
 }, () => {
   for (const [title, situation] of Object.entries(SITUATIONS)) {
     it(`on a machine with ${title}`, async (t) => {
-      const { address, warns, addsFlag } = situation
-      const script = `${namingScript(await workerNotes(t, PHOENIX))}echo "\${RELEASE_NODE##*@}\${ERL_AFLAGS:-}"`
+      const { address, warning = /^$/, addsFlag } = situation
+      const script = `${NAMING_SCRIPT}echo "\${RELEASE_NODE#shop@}\${ERL_AFLAGS:-}"`
       for (const [system, programs] of Object.entries(SYSTEMS)) {
         const { stdout, stderr } = await run(t, script, situation, programs)
         assert.deepEqual({ [system]: stdout.trim() }, { [system]: addsFlag ? `${address} ${IPV6}` : address })
-        assert.match(stderr, warns ? /^rollcall: no private address found.*\n$/ : /^$/)
+        assert.match(stderr, warning)
       }
     })
   }
 
   it('after its stable IPv6 address, not a temporary one', async (t) => {
-    const script = `${namingScript(await workerNotes(t, PHOENIX))}echo $node_ip`
+    const script = `${NAMING_SCRIPT}echo $RELEASE_NODE`
     const setup = 'echo 2 > /proc/sys/net/ipv6/conf/eth0/use_tempaddr; ip addr add fd00::5/64 dev eth0 nodad mngtmpaddr'
     for (const programs of [SERVER, BUSYBOX]) {
-      assert.equal((await run(t, script, { links: ['eth0'], setup }, programs)).stdout, 'fd00::5\n')
+      assert.equal((await run(t, script, { links: ['eth0'], setup }, programs)).stdout, 'shop@fd00::5\n')
     }
   })
 
+  for (const [env, expected] of [
+    [['RELEASE_NODE=own@10.114.0.2'], 'name own@10.114.0.2'],
+    [['RELEASE_NODE=own@fd00::5'], `name own@fd00::5 ${IPV6}`],
+    [['RELEASE_NODE=own@web'], 'sname own@web'],
+    [['RELEASE_NODE=own@web', 'RELEASE_DISTRIBUTION=name'], 'name own@web'],
+    [['RELEASE_NODE=own@web.test', 'RELEASE_DISTRIBUTION=none'], 'none own@web.test'],
+    [['RELEASE_COMMAND=rpc', 'RELEASE_NODE=own', 'RELEASE_DISTRIBUTION=sname'], 'name shop@10.19.0.5'],
+    [['RELEASE_COMMAND=eval', 'RELEASE_DISTRIBUTION=none'], 'none shop@10.19.0.5'],
+  ] as const) {
+    it(`${expected}, without a warning, given ${env.join(' ')}`, async (t) => {
+      const script = `${NAMING_SCRIPT}sh -c 'echo $RELEASE_DISTRIBUTION $RELEASE_NODE $ERL_AFLAGS'`
+      for (const programs of Object.values(SYSTEMS)) {
+        assert.deepEqual(await run(t, script, { ...DROPLET, env }, programs), { stdout: `${expected}\n`, stderr: '' })
+      }
+    })
+  }
+
   it('of a rebar3 release, in the family that its vm.args.src asks for', async (t) => {
-    const script = namingScript(await workerNotes(t, { ...REBAR, 'config/vm.args.src': IPV6 }))
-    const { stdout } = await run(t, `${script}sh -c 'echo $NODE_IP $ERL_AFLAGS'`, { links: DUAL })
-    assert.equal(stdout, 'fd00::5\n')
+    const lines = namingScript(await workerNotes(t, { ...REBAR, 'config/vm.args.src': IPV6 }))
+    const release = await directoryWith(t, { 'lib/rollcall-1.2.3/priv/node-name.sh': NAMING_SCRIPT })
+    const { stdout } = await run(t, `cd ${release}\n${lines}sh -c 'echo $RELEASE_NODE $ERL_AFLAGS'`, { links: DUAL })
+    assert.equal(stdout, 'server@fd00::5\n')
   })
 
   it('of a Gleam app', async (t) => {
-    const script = namingScript(await workerNotes(t, GLEAM))
+    const script = namingScript(await workerNotes(t, GLEAM)).replace('rollcall-worker/client', CLIENT)
     const { stdout } = await run(t, `${script}echo $ERL_FLAGS`, { links: DUAL, env: ['RELEASE_COOKIE=c'] })
     assert.equal(stdout, '-name shop@10.0.0.5 -setcookie c\n')
   })
+})
+
+it('shellcheck accepts the naming script', { skip: missingPrograms('shellcheck') }, async () => {
+  await promisify(execFile)('shellcheck', [`${CLIENT}/priv/node-name.sh`])
 })
