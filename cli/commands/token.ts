@@ -1,13 +1,13 @@
 // `rollcall token`: prints a new token, its entry for `auth`, and the steps to put it to use. It cannot know who the
 // token is for, so without `--verbs` it also prints the command for monitors and the one for nodes.
 import { existsSync } from 'node:fs'
-import { basename, dirname } from 'node:path'
+import { dirname } from 'node:path'
 import { stringify } from 'yaml'
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { parseFunctionConfig } from '../../core/config/function-config.ts'
 import { MONITOR_SCOPES, NODE_SCOPES } from '../../core/config/scopes.ts'
-import { DEPLOY_COMMANDS, projectIn, WRANGLER_FILE } from '../shared/function-project.ts'
+import { deployCommand, isWranglerFile, projectIn } from '../shared/function-project.ts'
 import { newToken } from '../shared/new-token.ts'
 import { ownCommand } from '../shared/own-command.ts'
 import { printJson, printLines } from '../shared/print.ts'
@@ -91,16 +91,18 @@ function describeEntry(entry: Entry, { file, entries }: KnownConfig): string[] {
   if (file === undefined || entries.length === 0) {
     return ['Add the hash to the config of the discovery function:', '', 'auth:', line]
   }
-  if (basename(file) !== WRANGLER_FILE) return [`In ${file}, add this line to the list under auth:`, '', line]
+  if (!isWranglerFile(file)) return [`In ${file}, add this line to the list under auth:`, '', line]
   return [`In ${file}, add this line at the start of the "auth" list:`, '', `    ${JSON.stringify(entry)},`]
 }
 
 function stepsFor({ file, entries }: KnownConfig): Step[] {
-  const host = file === undefined ? undefined : projectIn(dirname(file))?.host
+  const project = file === undefined ? undefined : projectIn(dirname(file))
   const removal =
     "If it replaces a token, wait until that one's name has left the function's log. Then delete its entry, and repeat step 1."
   return [
-    host === undefined ? ['Reload or deploy the function.'] : ['Deploy the function:', `  ${DEPLOY_COMMANDS[host]}`],
+    project === undefined
+      ? ['Reload or deploy the function.']
+      : ['Deploy the function:', `  ${deployCommand(project)}`],
     ['Give the token to its callers, usually in ROLLCALL_TOKEN. Restart nodes one at a time.'],
     entries.length > 0 ? [removal] : [],
   ]

@@ -1,9 +1,11 @@
 // Names what `init` generates. Two apps can share a namespace or an account, so each name starts with that of the app. But a deployment that exists
 // keeps its name: under another one, a Worker or a stack would start with an empty registry, and nodes would call controllers that are gone.
 import { createHash } from 'node:crypto'
+import { fieldsOf } from '../../agent/config/yaml.ts'
 import { RollcallError } from '../../core/common/error.ts'
+import { parseJsonc, WRANGLER_FILES } from '../shared/function-project.ts'
 import { type Claim, disagreementNotes } from './project/disagreement.ts'
-import type { ProjectFiles } from './project/project-files.ts'
+import type { ProjectFile, ProjectFiles } from './project/project-files.ts'
 
 /** The name of a deployment, and the notes that say where it comes from. */
 export interface DeploymentName {
@@ -30,7 +32,8 @@ interface NameOrigin {
 
 /** How to recognize a directory that `init` wrote: by a file with a `sign` in it, and a second file `beside` it. */
 interface GeneratedFile {
-  readonly file: string
+  /** Of several, the first that exists counts. */
+  readonly file: string | readonly string[]
   readonly beside: string
   readonly sign: RegExp
   readonly name: RegExp
@@ -47,7 +50,7 @@ const GENERATED = {
   compose: { file: 'compose.yaml', beside: 'rollcall.yaml', sign: /\/var\/lib\/rollcall\b/, name: /^ {2}([\w-]+):/m },
   fly: { file: 'fly.toml', beside: 'rollcall.yaml', sign: /^\[\[vm\]\]/m, name: /^app *= *["']([\w-]+)/m },
   worker: {
-    file: 'wrangler.toml',
+    file: WRANGLER_FILES,
     beside: 'worker.js',
     sign: /\b(ROLLCALL_CONFIG|rollcall\/dist)\b/,
     name: /^name *= *["']([\w-]+)/m,
@@ -76,15 +79,25 @@ export function findExistingName(files: ProjectFiles, kind: DeploymentKind): Exi
   const { file: wanted, beside, sign, name: pattern } = GENERATED[kind]
   const all = files
     .names('')
-    .filter((directory) => [wanted, beside].every((each) => files.names(directory).includes(each)))
-    .flatMap((directory) => files.read(`${directory}/${wanted}`))
-    .flatMap(({ file, text }) => {
-      const name = sign.test(text) ? pattern.exec(text)?.[1] : undefined
-      return name === undefined ? [] : { name, file }
+    .filter((directory) => files.names(directory).includes(beside))
+    .flatMap((directory) => {
+      const found = [wanted].flat().find((each) => files.names(directory).includes(each))
+      return found === undefined ? [] : files.read(`${directory}/${found}`)
+    })
+    .flatMap((each) => {
+      const name = sign.test(each.text) ? nameIn(each, pattern) : undefined
+      return name === undefined ? [] : { name, file: each.file }
     })
   // `init` tells the user to give this suffix to the directory that it is to replace.
   const kept = all.find(({ file }) => file.includes('.old/')) ?? all[0]
   return kept && { ...kept, claims: all.map(({ name, file }) => ({ file, value: name })) }
+}
+
+/** In a Worker's JSON, the name of a binding can come before the Worker's own. */
+function nameIn({ file, text }: ProjectFile, pattern: RegExp): string | undefined {
+  if (!/\/wrangler\.jsonc?$/.test(file)) return pattern.exec(text)?.[1]
+  const { name } = fieldsOf(parseJsonc(text))
+  return typeof name === 'string' && /^[\w-]+$/.test(name) ? name : undefined
 }
 
 /** Names a deployment `<app>-rollcall`. `suffix` tells a second kind of deployment in the same account from the first. */

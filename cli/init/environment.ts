@@ -3,6 +3,7 @@
 // nodes could find production's: no token, no table and no source that lists nodes.
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import { RollcallError } from '../../core/common/error.ts'
+import { PRIVATE_HOSTS } from '../../core/config/registry-warnings.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import { OWN_TABLE } from '../deploy/lambda.ts'
 import { sourcesOf, topologiesOf } from './function-config.ts'
@@ -17,7 +18,8 @@ export function environmentDirectory(name: string, production: { name: string; d
 
 /**
  * Production's config without its tokens. `sources` replace those of its first topology, except for a registry, with
- * which the release still registers. Throws `usage` if a source would list production's nodes.
+ * which the release still registers. A registry among them gets `hosts`, as in any new deployment. Throws `usage` if a
+ * source would list production's nodes.
  */
 export function environmentConfig(production: RawConfig, sources: readonly RawConfig[] | undefined): RawConfig {
   const { auth: _tokens, ...raw } = structuredClone(production)
@@ -39,6 +41,7 @@ export function environmentConfig(production: RawConfig, sources: readonly RawCo
     }
     const keepsRegistry = !given?.some((source) => 'registry' in source)
     const registries = before.filter((source) => keepsRegistry && 'registry' in source)
+    if (!keepsRegistry) topology['hosts'] ??= [...PRIVATE_HOSTS]
     topology['sources'] = [...(given ?? []), ...registries.map(withOwnTable)]
   }
   return raw

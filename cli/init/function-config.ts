@@ -35,6 +35,18 @@ export function withPrivateHosts(given: RawConfig): RawConfig {
   return raw
 }
 
+/** Gives each topology without `hosts` those that it has in the deployed config, if any. An only topology may be renamed. */
+export function withHostsOf(deployed: RawConfig, given: RawConfig): RawConfig {
+  const raw = structuredClone(given)
+  const before = topologiesOf(deployed)
+  const isOnlyOne = before.length === 1 && topologiesOf(raw).length === 1
+  for (const [name, topology] of topologiesOf(raw)) {
+    const [, { hosts } = {}] = before.find(([old]) => old === name || isOnlyOne) ?? []
+    if (hosts !== undefined) topology['hosts'] ??= hosts
+  }
+  return raw
+}
+
 /** The name and the options of each topology that has a registry. The config need not be valid. */
 export function topologiesWithRegistry(raw: RawConfig): [string, RawConfig][] {
   return topologiesOf(raw).filter(([, topology]) => sourcesOf(topology).some((source) => 'registry' in source))

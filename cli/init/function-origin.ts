@@ -2,7 +2,8 @@
 //
 // - A new deployment gets the config that the user supplies, or one that `init` makes up.
 // - Another name beside an existing project is a further environment (environment.ts).
-// - The name of a renamed project deploys over that function. It keeps the tokens, and by default the whole config.
+// - The name of a renamed project deploys over that function. It keeps the tokens and `hosts`, and by default the
+//   whole config.
 import { existsSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { readRawConfig } from '../../agent/config/read.ts'
@@ -13,7 +14,7 @@ import { ownCommand } from '../shared/own-command.ts'
 import { readCommandConfig } from '../shared/read-config.ts'
 import { findExistingName } from './deployment-name.ts'
 import { environmentConfig, environmentDirectory, withoutSharedTokens } from './environment.ts'
-import { basenameIn, configWith, withPrivateHosts } from './function-config.ts'
+import { basenameIn, configWith, withHostsOf, withPrivateHosts } from './function-config.ts'
 import { mainDirectory, nameFunction } from './function-directory.ts'
 import { isScheduledConfig } from './lambda.ts'
 import { CONFIG } from './output.ts'
@@ -77,6 +78,12 @@ export async function findOrigin(target: Target): Promise<FunctionOrigin> {
     const taken = namesakes.find(({ directory }) => !directory.endsWith('.old'))
     throw existsError(taken?.directory ?? mainDirectory(host), host, production)
   }
+  if (production === undefined && existsSync(join(root, mainDirectory(host), 'package.json'))) {
+    // After a rename, the next run would not find this deployment either, and would give its name new tokens.
+    const fact = `${mainDirectory(host)} already exists, but lacks files that init ${host} writes.`
+    const advice = 'If it is deployed, restore them, and pass --upgrade to keep its tokens. Otherwise delete it.'
+    throw new RollcallError('usage', `${fact} ${advice}`)
+  }
   if (namesake !== undefined) return await replacingOrigin(namesake, target)
   const given = await givenOrigin(target)
   if (given === undefined) return { raw: withPrivateHosts(configWith(REGISTRY)), file: CONFIG, notes: [] }
@@ -117,20 +124,22 @@ async function environmentOrigin(name: string, production: Deployment, target: T
 async function replacingOrigin(deployment: Deployment, target: Target): Promise<FunctionOrigin> {
   const given = await givenOrigin(target)
   // A scheduled controller has a stack of its own, and no tokens.
-  const isScheduled = given !== undefined && target.host === 'lambda' && isScheduledConfig(given.raw)
-  if (isScheduled || given?.raw['auth'] !== undefined) return given
+  if (given !== undefined && target.host === 'lambda' && isScheduledConfig(given.raw)) return given
+  const hasOwnTokens = given?.raw['auth'] !== undefined
   let deployed: Omit<FunctionOrigin, 'notes'>
   try {
     deployed = await readDeployed(deployment, target)
   } catch (error) {
     if (!(error instanceof RollcallError)) throw error
+    if (hasOwnTokens) return given
     const warning = `WARNING: If you deploy this, the tokens of ${deployment.name} stop working. ${error.message}`
     return { raw: configWith(REGISTRY), file: CONFIG, ...given, notes: [...(given?.notes ?? []), warning] }
   }
   if (given === undefined) return { ...deployed, notes: [`The config and its tokens come from ${deployed.file}.`] }
+  const raw = withHostsOf(deployed.raw, given.raw)
   const { auth } = deployed.raw
-  if (auth === undefined) return given
-  return { ...given, raw: { ...given.raw, auth }, notes: [...given.notes, `The tokens come from ${deployed.file}.`] }
+  if (hasOwnTokens || auth === undefined) return { ...given, raw }
+  return { ...given, raw: { ...raw, auth }, notes: [...given.notes, `The tokens come from ${deployed.file}.`] }
 }
 
 async function readDeployed({ directory }: Deployment, target: Target): Promise<Omit<FunctionOrigin, 'notes'>> {

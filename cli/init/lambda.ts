@@ -2,7 +2,7 @@
 import { stringify } from 'yaml'
 import { OWN_TABLE, readDeployment, readScheduled } from '../deploy/lambda.ts'
 import { functionPart, type RawConfig } from '../deploy/function-config.ts'
-import { DEPLOY_COMMANDS } from '../shared/function-project.ts'
+import { deployCommand } from '../shared/function-project.ts'
 import { findExistingName } from './deployment-name.ts'
 import { configForHost, functionConfigText, type HostConfig, topologiesWithRegistry } from './function-config.ts'
 import { CONFIG } from './output.ts'
@@ -56,7 +56,7 @@ export function lambdaFiles(given: ProjectConfig, installation: Installation): H
         (each) => `aws ssm put-parameter --type SecureString --name /${name}/${each} --value "$${each}"`,
       ),
       'npx cdk bootstrap',
-      DEPLOY_COMMANDS.lambda,
+      deployCommand({ directory, host: 'lambda' }),
     ],
   }
   return {

@@ -21,12 +21,13 @@ export default createWorker({ config })
 `
 
 const CHECK = `// wrangler runs this before it deploys. With an invalid config, the Worker would respond to every request with 503.
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { RollcallError } from 'rollcall/core'
 import { readWorkerConfig } from 'rollcall/deploy'
 import { experimental_readRawConfig } from 'wrangler'
 
-const { rawConfig } = await experimental_readRawConfig({ config: 'wrangler.toml' })
+const settings = ['wrangler.json', 'wrangler.jsonc', 'wrangler.toml'].find((file) => existsSync(file))
+const { rawConfig } = await experimental_readRawConfig({ config: settings })
 try {
   const config = await readWorkerConfig(rawConfig, { file: 'rollcall.yaml', env: process.env }, console.warn)
   mkdirSync('.wrangler', { recursive: true })

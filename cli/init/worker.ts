@@ -2,7 +2,7 @@
 // validates rollcall.yaml and converts it to JSON, which wrangler bundles with the Worker.
 import { functionPart, variablesOf } from '../deploy/function-config.ts'
 import { checkWorkerConfig } from '../deploy/worker.ts'
-import { DEPLOY_COMMANDS, WRANGLER_FILE } from '../shared/function-project.ts'
+import { WRANGLER_FILE, wranglerCommand } from '../shared/function-project.ts'
 import { configForHost, functionConfigText, topologiesWithRegistry } from './function-config.ts'
 import {
   ALERT_GUIDE,
@@ -51,10 +51,10 @@ export function workerFiles(given: ProjectConfig, installation: Installation): H
     ],
     next: [
       ...deployed.next,
-      'npx wrangler login',
+      wranglerCommand('login'),
       // A Worker that does not exist yet gets its secrets only from a file.
       ...required.map((each) => `printf "${each}='%s'\\n" "$${each}" >> .dev.vars`),
-      `${DEPLOY_COMMANDS.worker}${required.length > 0 ? ' --secrets-file .dev.vars' : ''}`,
+      `${wranglerCommand('deploy')}${required.length > 0 ? ' --secrets-file .dev.vars' : ''}`,
     ],
   }
   return { ...packageDirectory(directory, content, installation), served: deployed.raw, tokens }

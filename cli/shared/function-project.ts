@@ -1,7 +1,7 @@
 // Recognizes the directories that `rollcall init worker` and `rollcall init lambda` have written, in any version, and
-// finds their config. A Worker's project from before 0.5.0 has it in wrangler.toml, as the variable ROLLCALL_CONFIG.
+// finds their config. A Worker's project from before 0.5.0 has it in wrangler's config, as the variable ROLLCALL_CONFIG.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { parseJson } from '../../core/common/json.ts'
@@ -16,26 +16,38 @@ export interface FunctionProject {
   readonly host: FunctionHost
 }
 
-/** The settings of a Worker. */
+/** The settings of a Worker, as `init` writes them. */
 export const WRANGLER_FILE = 'wrangler.toml'
-
-/** The command that deploys a project, in its directory. */
-export const DEPLOY_COMMANDS: Readonly<Record<FunctionHost, string>> = {
-  lambda: 'npx cdk deploy',
-  worker: 'npx wrangler deploy',
-}
+/** The files to which users convert them, in wrangler's order of preference. */
+export const WRANGLER_FILES: readonly string[] = ['wrangler.json', 'wrangler.jsonc', WRANGLER_FILE]
 
 const CONFIG_FILE = 'rollcall.yaml'
-const OWN_FILES: Readonly<Record<FunctionHost, readonly string[]>> = {
-  lambda: ['cdk.json', 'stack.ts', 'bundle.ts'],
-  worker: [WRANGLER_FILE, 'worker.js', 'check.js'],
-}
 
 /** The project in this directory, if it is one. */
 export function projectIn(directory: string): FunctionProject | undefined {
-  const hosts = ['worker', 'lambda'] as const
-  const host = hosts.find((each) => OWN_FILES[each].every((file) => existsSync(join(directory, file))))
-  return host && { directory, host }
+  const has = (...files: string[]) => files.every((file) => existsSync(join(directory, file)))
+  if (has(wranglerFileIn(directory), 'worker.js', 'check.js')) return { directory, host: 'worker' }
+  return has('cdk.json', 'stack.ts', 'bundle.ts') ? { directory, host: 'lambda' } : undefined
+}
+
+/** The name of the file with the settings of the Worker in this directory. */
+export function wranglerFileIn(directory: string): string {
+  return WRANGLER_FILES.find((file) => existsSync(join(directory, file))) ?? WRANGLER_FILE
+}
+
+/** Whether a path is that of a Worker's settings. */
+export function isWranglerFile(path: string): boolean {
+  return WRANGLER_FILES.includes(basename(path))
+}
+
+/** Without `--config`, wrangler prefers a JSON config in a parent directory, and would act on that other Worker. */
+export function wranglerCommand(command: string, file = WRANGLER_FILE): string {
+  return `npx wrangler ${command} --config ${file}`
+}
+
+/** The command that deploys a project, in its directory. */
+export function deployCommand({ directory, host }: FunctionProject): string {
+  return host === 'worker' ? wranglerCommand('deploy', wranglerFileIn(directory)) : 'npx cdk deploy'
 }
 
 /** The projects in the subdirectories of the current directory, without those that were renamed to end in `.old`. */
@@ -62,8 +74,9 @@ export async function deployedConfigFile({ directory, host }: FunctionProject): 
     const { config } = readCdkContext(directory)
     return join(directory, typeof config === 'string' ? config : CONFIG_FILE)
   }
-  const { vars } = await readWorkerSettings(join(directory, WRANGLER_FILE))
-  return join(directory, 'ROLLCALL_CONFIG' in fieldsOf(vars) ? WRANGLER_FILE : CONFIG_FILE)
+  const settings = join(directory, wranglerFileIn(directory))
+  const { vars } = await readWorkerSettings(settings)
+  return 'ROLLCALL_CONFIG' in fieldsOf(vars) ? settings : join(directory, CONFIG_FILE)
 }
 
 /** The `context` in a project's cdk.json. Throws `config` if the file cannot be read. */
@@ -71,8 +84,9 @@ export function readCdkContext(directory: string): Record<string, unknown> {
   return fieldsOf(readJsonFile(join(directory, 'cdk.json'))['context'])
 }
 
-/** Reads a wrangler.toml. Throws `config` if it cannot be read. */
+/** Reads one of {@link WRANGLER_FILES}. Throws `config` if it cannot be read. */
 export async function readWorkerSettings(file: string): Promise<Record<string, unknown>> {
+  if (!file.endsWith('.toml')) return readJsonFile(file, parseJsonc)
   const { parse, TomlError } = await import('smol-toml')
   try {
     return parse(readTextFile(file))
@@ -83,9 +97,16 @@ export async function readWorkerSettings(file: string): Promise<Record<string, u
   }
 }
 
+/** Parses JSON that may have comments and trailing commas, as wrangler allows. Undefined if it is invalid. */
+export function parseJsonc(text: string): unknown {
+  // Each pattern also matches whole strings and puts them back, so that nothing in a string is removed.
+  const withoutComments = text.replaceAll(/("(?:[^"\\\n]|\\.)*")|\/\/.*|\/\*[^]*?\*\//g, '$1')
+  return parseJson(withoutComments.replaceAll(/("(?:[^"\\\n]|\\.)*")|,(?=\s*[\]}])/g, '$1'))
+}
+
 /** Reads a file with a JSON object. Throws `config` if it cannot be read. */
-export function readJsonFile(file: string): Record<string, unknown> {
-  const value = parseJson(readTextFile(file))
+export function readJsonFile(file: string, parse: (text: string) => unknown = parseJson): Record<string, unknown> {
+  const value = parse(readTextFile(file))
   if (value === undefined) throw new RollcallError('config', `${file} is not valid JSON.`)
   return fieldsOf(value)
 }

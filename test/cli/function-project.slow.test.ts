@@ -19,6 +19,7 @@ const CODE = { 'worker.js': '', 'check.js': '' }
 const WITH_FILE = { ...CODE, 'wrangler.toml': 'name = "a"', 'rollcall.yaml': CONFIG }
 const VARIABLE = `\uFEFF[env.qa.vars]\nROLLCALL_CONFIG = '{}'\n[vars]\nROLLCALL_CONFIG = '''\n${JSON.stringify(CONFIG)}'''`
 const WITH_VARIABLE = { ...CODE, 'wrangler.toml': VARIABLE.replaceAll('\n', '\r\n') }
+const WITH_JSON = { ...CODE, 'wrangler.jsonc': JSON.stringify({ vars: { ROLLCALL_CONFIG: JSON.stringify(CONFIG) } }) }
 const below = (directory, files) => Object.entries(files).map(([name, content]) => [`${directory}/${name}`, content])
 const APP = Object.fromEntries([
   ...below('rollcall-worker', WITH_FILE),
@@ -35,6 +36,7 @@ describe("in a Worker's project", { concurrency: 2 }, () => {
   for (const [file, files, entry] of [
     ['rollcall.yaml', WITH_FILE, /^ {2}- \{ name: agents, /m],
     ['wrangler.toml', WITH_VARIABLE, /^ +\{"name":"agents",.*\},$/m],
+    ['wrangler.jsonc', WITH_JSON, /^ +\{"name":"agents",.*\},$/m],
   ] as const) {
     it(`doctor and token read the config in ${file}`, async (t) => {
       const cwd = await directoryWith(t, files)
@@ -42,7 +44,8 @@ describe("in a Worker's project", { concurrency: 2 }, () => {
       assert.equal(doctor.code, 0)
       assert.match(doctor.stdout, new RegExp(`! ${file}.*without hosts`))
       assert.match(token.stdout, entry)
-      assert.match(token.stdout, /npx wrangler deploy/)
+      const settings = Object.keys(files).find((name) => name.startsWith('wrangler'))
+      assert.ok(token.stdout.includes(`npx wrangler deploy --config ${settings}\n`))
       assert.match(token.stderr, /--name agents-2 --verbs read,plan,register\n$/)
     })
   }

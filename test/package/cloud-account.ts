@@ -25,8 +25,8 @@ Object.assign(process.env, {
 })
 
 const ROOT = join(import.meta.dirname, '../..')
-const DEPLOY = /npx (?:cdk|wrangler) deploy/g
-const NEEDS_ACCOUNT = /^npx (?:cdk bootstrap|wrangler login)$/
+const DEPLOY = /npx (?:cdk|wrangler) deploy((?: --config [\w.]+)?)/g
+const NEEDS_ACCOUNT = /^npx (?:cdk bootstrap|wrangler login .*)$/
 const bin = dirname(process.execPath)
 
 /** A function that has been deployed. */
@@ -52,9 +52,10 @@ export async function openAccount(t: TestContext, host: string) {
   const deploy = await (host === 'worker' ? openWorkers(t) : openLambda(t))
   return async (commands: readonly string[], cwd: string): Promise<Deployment[]> => {
     const script = commands.filter((line) => !NEEDS_ACCOUNT.test(line)).join('\n')
-    const output = await shell(script.replaceAll(DEPLOY, 'echo "deploy $PWD"'), cwd)
+    const output = await shell(script.replaceAll(DEPLOY, 'echo "deploy $PWD$1"'), cwd)
     const deployments = []
-    for (const [, directory] of output.matchAll(/^deploy (.*)/gm)) deployments.push(await deploy(directory))
+    for (const [, directory, options] of output.matchAll(/^deploy (\S+)(.*)/gm))
+      deployments.push(await deploy(directory, options))
     assert.ok(deployments.length > 0, script)
     return deployments
   }
@@ -64,9 +65,9 @@ async function openWorkers(t: TestContext) {
   const running = new Map()
   t.after(() => Promise.all([...running.values()].map(({ workerd }) => workerd.end())))
   const storage = await directoryWith(t)
-  return async (cwd: string): Promise<Deployment> => {
+  return async (cwd: string, options: string): Promise<Deployment> => {
     const out = await mkdtemp(join(storage, 'bundle-'))
-    await shell(`npx wrangler deploy --dry-run --outdir ${out}`, cwd)
+    await shell(`npx wrangler deploy${options} --dry-run --outdir ${out}`, cwd)
     const { name, vars = {} } = parse(await readFile(join(cwd, 'wrangler.toml'), 'utf8'))
     const { port = await freePort(), workerd: before } = running.get(name) ?? {}
     await before?.end()

@@ -75,6 +75,8 @@ async function tellStory(t: TestContext, host: string): Promise<void> {
     return output
   }
 
+  // The app's front end is a Worker too. No printed command may deploy that one.
+  await writeFile(join(app, 'wrangler.jsonc'), '{ "name": "shop-frontend", "main": "missing.js" }')
   const filesBefore = await readdir(app)
   const init = guideCommand('init worker --app shop', host)
   const printed = await shell(init, app, [`TARBALL=${installed.tarball}`])

@@ -9,7 +9,7 @@ import {
   readJsonFile,
   readTextFile,
   readWorkerSettings,
-  WRANGLER_FILE,
+  wranglerFileIn,
 } from '../../shared/function-project.ts'
 import { shellWord } from '../../shared/shell-word.ts'
 import type { Step } from '../../shared/steps.ts'
@@ -40,23 +40,28 @@ function packageEdits(directory: string, wanted: Readonly<Record<string, string>
 }
 
 async function workerEdits(directory: string): Promise<Step[]> {
-  const [file, check] = [join(directory, WRANGLER_FILE), join(directory, 'check.js')]
+  const [file, check] = [join(directory, wranglerFileIn(directory)), join(directory, 'check.js')]
   const settings = await readWorkerSettings(file)
+  const isToml = file.endsWith('.toml')
   const named = Object.entries(fieldsOf(settings['env'])).map(([name, own]) => [`env.${tomlKey(name)}.`, own] as const)
   const strategies = [['', settings] as const, ...named].flatMap(([prefix, own]) => {
     const { bindings, code_update_strategy: strategy } = fieldsOf(fieldsOf(own)['durable_objects'])
-    const lacksStrategy = bindings !== undefined && strategy === undefined
-    return lacksStrategy ? [`[${prefix}durable_objects.code_update_strategy]`, 'mode = "immediate"'] : []
+    if (bindings === undefined || strategy !== undefined) return []
+    return isToml
+      ? [`[${prefix}durable_objects.code_update_strategy]`, 'mode = "immediate"']
+      : [`"code_update_strategy": { "mode": "immediate" }, // in ${prefix}durable_objects`]
   })
-  const log =
-    'observability' in settings ? [] : ['[observability]', 'enabled = true', 'logs = { invocation_logs = false }']
+  const log = isToml
+    ? ['[observability]', 'enabled = true', 'logs = { invocation_logs = false }']
+    : ['"observability": { "enabled": true, "logs": { "invocation_logs": false } },']
+  const addition = `${isToml ? 'At the end of' : 'In'} ${file}, add these lines`
   const calls = Array.from(
     readTextFile(check).matchAll(/checkWorker\(\w+, \{[^{}]*\}(?=\))/g),
     ([call]) => `${call}, console.warn)`,
   )
   return [
-    section(`At the end of ${file}, add these lines, so that a new token works at once:`, strategies),
-    section(`At the end of ${file}, add these lines, so that Cloudflare stores the log:`, log),
+    section(`${addition}, so that a new token works at once:`, strategies),
+    section(`${addition}, so that Cloudflare stores the log:`, 'observability' in settings ? [] : log),
     section(`In ${check}, add console.warn to these calls, so that a deployment shows its warnings:`, calls),
   ]
 }

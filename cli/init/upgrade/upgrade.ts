@@ -10,7 +10,7 @@ import { VERSION } from '../../../runtime/version.ts'
 import { functionWarnings } from '../../config/function-warnings.ts'
 import { functionPart } from '../../deploy/function-config.ts'
 import {
-  DEPLOY_COMMANDS,
+  deployCommand,
   deployedConfigFile,
   findProjects,
   type FunctionHost,
@@ -88,7 +88,8 @@ function selectProjects(host: FunctionHost, flag: string | undefined): FunctionP
   if (projectIn('.')?.host === host) return [{ directory: '.', host }]
   const all = findProjects().filter((project) => project.host === host)
   if (all.length === 0) {
-    const advice = `Run this in the directory that has ${mainDirectory(host)}, or without --upgrade for a new project.`
+    // Without --upgrade, init would write a project with the same name and new tokens.
+    const advice = `Run this in the project, usually ${mainDirectory(host)}, or in the directory that has it.`
     throw new RollcallError('usage', `No project of init ${host} was found here. ${advice}`)
   }
   if (flag === undefined) return all
@@ -201,7 +202,7 @@ async function configWarnings(project: InstalledProject): Promise<string[]> {
 /** Production's directory sorts first, and is deployed last. */
 function deployStep(projects: readonly InstalledProject[]): Step {
   const commands = projects.toReversed().map(({ directory, host }) => {
-    const deploy = `npm install && ${DEPLOY_COMMANDS[host]}`
+    const deploy = `npm install && ${deployCommand({ directory, host })}`
     return directory === '.' ? deploy : `(cd ${shellWord(directory)} && ${deploy})`
   })
   return section('Deploy, with the same options as before:', commands)

@@ -195,7 +195,7 @@ describe('the directory for a Worker', () => {
       given(`http: { url: "https://h.test", basename: a, host: "{ip}", headers: { authorization: "${token}" } }`)
     const { files, next } = workerFiles(http('Bearer ${KEY}'))
     assert.match(files['rollcall-worker/wrangler.toml'] ?? '', /^required = \["KEY"\]$/m)
-    assert.ok(next.includes('npx wrangler deploy --secrets-file .dev.vars'))
+    assert.ok(next.includes('npx wrangler deploy --config wrangler.toml --secrets-file .dev.vars'))
   })
 
   it('may have 5,120 bytes in its variable, and no more', () => {

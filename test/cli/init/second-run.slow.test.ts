@@ -96,6 +96,34 @@ for (const host of ['worker', 'lambda']) {
       assert.deepEqual([configIn(main).auth, configIn(main).topologies.web.hosts], [before.auth, undefined])
     })
 
+    it('keeps the hosts of a renamed project, unless the new config has its own', async (t) => {
+      await enterApp(t)
+      await init(host)
+      renameSync(main, `${main}.old`)
+      edit(`${main}.old/rollcall.yaml`, /web:(.*?)- 10\./s, 'edited:$1- "*.internal"\n      - 10.')
+      const old = ['*.internal', ...PRIVATE_HOSTS]
+      const web = { sources: [{ registry: {} }] }
+      for (const [options, config, expected] of [
+        [{ sources: ['registry'] }, {}, old],
+        [{}, { topologies: { web }, auth: 'none' }, old],
+        [{}, { topologies: { web: { ...web, hosts: ['10.1.0.0/16'] } } }, ['10.1.0.0/16']],
+        [{}, { topologies: { web, edited: web } }, undefined],
+      ]) {
+        writeFileSync('rollcall.yaml', JSON.stringify(config))
+        await init(host, options)
+        assert.deepEqual(configIn(main).topologies.web.hosts, expected)
+        rmSync(main, { recursive: true })
+      }
+    })
+
+    it('does not advise a new project in place of one that it cannot recognize', async (t) => {
+      await enterApp(t)
+      await init(host)
+      rmSync(`${main}/${host === 'worker' ? 'worker.js' : 'cdk.json'}`)
+      await assert.rejects(init(host), /^(?!.*Rename).*restore them, and pass --upgrade to keep its tokens/)
+      await assert.rejects(upgrade(host), /^(?!.*without --upgrade).*No project/)
+    })
+
     it('warns if it cannot read the tokens of a renamed project', async (t) => {
       await enterApp(t)
       await init(host)
@@ -131,6 +159,13 @@ for (const host of ['worker', 'lambda']) {
       const [own, registry] = configIn(staging).topologies.web.sources
       assert.deepEqual(own, { dns: { query: 'staging.test', basename: 'store' } })
       assert.ok(registry.registry)
+    })
+
+    it('gives a new registry the private hosts', async (t) => {
+      await enterApp(t)
+      await init(host, { sources: [dns('live.test')] })
+      await init(host, { flag: 'shop-staging', sources: ['registry'] })
+      assert.deepEqual(configIn(staging).topologies.web.hosts, PRIVATE_HOSTS)
     })
 
     it("takes a config from --config, without production's tokens", async (t) => {
@@ -194,6 +229,28 @@ for (const host of ['worker', 'lambda']) {
         assert.deepEqual(snapshot(), before)
       })
     }
+  })
+}
+
+for (const file of ['wrangler.json', 'wrangler.jsonc']) {
+  it(`a Worker whose settings were converted to ${file} keeps its name and its tokens`, async (t) => {
+    await enterApp(t)
+    await init('worker')
+    const { auth } = configIn('rollcall-worker')
+    rmSync('rollcall-worker/wrangler.toml')
+    const settings = `\uFEFF// "name": "old"\r
+      { "durable_objects": { "bindings": [{ "name": "REGISTRY" },], }, /* } */ "routes": ["https://a.test/*,]"],
+        "name": "chosen", "assets": { "directory": "node_modules/rollcall/dist/functions/public" }, }`
+    writeFileSync(`rollcall-worker/${file}`, settings)
+    await assert.rejects(init('worker'), /--upgrade$/)
+    const printed = await upgrade('worker')
+    assert.ok(printed.includes(`npx wrangler deploy --config ${file})`), printed)
+    assert.match(printed, /"code_update_strategy": \{ "mode": "immediate" \}/)
+    assert.match(await init('worker', { flag: 'shop-staging' }), /same release as those of chosen\./)
+    renameSync('rollcall-worker', 'rollcall-worker.old')
+    await init('worker')
+    assert.match(read('rollcall-worker/wrangler.toml'), /^name = "chosen"/)
+    assert.deepEqual(configIn('rollcall-worker').auth, auth)
   })
 }
 
