@@ -9,6 +9,7 @@ import type { Log, LogLevel } from '../../runtime/log.ts'
 import { batchedStderr } from '../shared/batched-stderr.ts'
 import { reloadAtHangup } from '../shared/hangup.ts'
 import { type CommonOptions, logLevelOf } from '../shared/load-config.ts'
+import { ownCommand } from '../shared/own-command.ts'
 import { untilSignal } from '../shared/own-process.ts'
 import { readCommandConfig } from '../shared/read-config.ts'
 
@@ -98,5 +99,5 @@ function startupText(url: string, topologies: readonly string[], wantsToken: boo
   const curl = wantsToken ? 'curl -H "Authorization: Bearer $ROLLCALL_TOKEN"' : 'curl'
   const members = topologies.slice(0, 3).map((topology) => `/v1/topologies/${encodeURIComponent(topology)}/members`)
   const lines = ['/v1/topologies', ...members].map((path) => `  ${curl} ${url}${path}\n`)
-  return `rollcall listens on ${url}. Try:\n${lines.join('')}  rollcall status --url ${url}\n`
+  return `rollcall listens on ${url}. Try:\n${lines.join('')}  ${ownCommand()} status --url ${url}\n`
 }

@@ -2,6 +2,7 @@
 import { functionWarnings } from '../config/function-warnings.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import type { FunctionHost } from '../shared/function-project.ts'
+import { INSTALLED_COMMAND } from '../shared/own-command.ts'
 import { numberSteps, type Step } from '../shared/steps.ts'
 import { clientSteps } from './client-steps.ts'
 import { hasPrivateHosts, topologiesOf, topologiesWithRegistry } from './function-config.ts'
@@ -57,7 +58,7 @@ export async function generateFunctionFiles(host: FunctionHost, context: Functio
     ...(app?.steps ?? []),
     section('Deploy the function:', next),
     isJavaScript ? START_SERVICES : START,
-    section(`Check the cluster, in ${directory}:`, ['npx rollcall status --url "$ROLLCALL_URL"']),
+    section(`Check the cluster, in ${directory}:`, [`${INSTALLED_COMMAND} status --url "$ROLLCALL_URL"`]),
   ])
   const remarks = [...(app?.remarks ?? []), `The pages named here are in ${directory}/node_modules/rollcall.`]
   return {

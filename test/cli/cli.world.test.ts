@@ -54,7 +54,7 @@ describe('rollcall init', () => {
     const ERL_EPMD_PORT = String(await freePort())
     const start = (args: string[], env = {}) => runCli(args, { cwd: own, env: { ERL_EPMD_PORT, ...env } })
     const first = await start(['init'], { npm_command: 'exec' })
-    assert.match(first.stdout, /^wrote rollcall\.yaml\n[^]*\nnext:\n {2}npx rollcall agent\n$/)
+    assert.match(first.stdout, /^wrote rollcall\.yaml\n[^]*\nnext:\n {2}rollcall agent\n$/)
     const written = await readFile(join(own, 'rollcall.yaml'), 'utf8')
     const second = await start(['init', 'local'])
     assert.match(second.stderr, /^rollcall\.yaml already exists\..*rollcall init/)

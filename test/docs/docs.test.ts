@@ -60,11 +60,15 @@ describe('the documents', () => {
     )
   })
 
-  test('each page installs rollcall before it runs npx rollcall, which otherwise runs a stranger’s package', async () => {
-    const pages = (await documents()).filter(({ text }) => text.includes('npx rollcall'))
+  test('no page runs a plain npx rollcall, which can run a stranger’s package', async () => {
+    for (const { path, text } of await documents()) assert.doesNotMatch(text, /npx\s+rollcall/, path)
+  })
+
+  test('each page installs rollcall before it runs it', async () => {
+    const pages = (await documents()).filter(({ text }) => text.includes('.bin/rollcall'))
     assert.ok(pages.length > 5, `${pages.length} pages`)
     const early = pages.filter(({ text }) => {
-      const [before = ''] = text.split('npx rollcall')
+      const [before = ''] = text.split('.bin/rollcall')
       return !/npm install (\.\/rollcall-|rollcall\b)|npx --yes --package |quickstart\.md#1-install-rollcall/.test(
         before,
       )

@@ -100,7 +100,10 @@ describe('Elixir releases form a cluster by following', {
     const page = await guide('agent/docs/fly.md')
     const cwd = await buildRelease('shop', page)
     await writeFile(join(cwd, 'fly.toml'), "app = 'shop'\nprimary_region = 'ams'\n")
-    const printed = await run(['env', `PATH=${PATH}`, 'sh', '-c', lineOf(page, /npx (rollcall init.*)/)], { cwd, bin })
+    const printed = await run(
+      ['env', `PATH=${PATH}`, 'sh', '-c', lineOf(page, /node_modules\/\.bin\/(rollcall init.*)/)],
+      { cwd, bin },
+    )
     const deploys = blocks(page, 'sh').find((block) => block.includes('fly deploy'))
     // The output ends with a heading, and below it exactly the guide's commands.
     assert.ok(printed.replaceAll(/^ +/gm, '').endsWith(`:\n${deploys}`), printed)
@@ -148,7 +151,7 @@ describe('Elixir releases form a cluster by following', {
     const listPeers = "app/bin/app rpc 'IO.inspect(Node.list())'"
     for (const host of early)
       await until('a node without connections', async () => (await ask(host, listPeers)) === '[]\n')
-    assert.match(await ask(own, lineOf(page, /^npx (rollcall plan)/m)), /connect +app@10\.77\.0\.4/)
+    assert.match(await ask(own, lineOf(page, /^node_modules\/\.bin\/(rollcall plan)/m)), /connect +app@10\.77\.0\.4/)
 
     for (const path of ['etc/rollcall', `var/lib/${lineOf(unit, /^StateDirectory=(.*)/m)}`]) {
       await mkdir(join(cwd, path), { recursive: true, mode: 0o700 })
@@ -161,7 +164,7 @@ describe('Elixir releases form a cluster by following', {
     start(late, startApp)
     await untilConnected(() => listPeers)
     assert.notEqual(await ask(late, `app/bin/app ${JOINED_AT_BOOT}`), 'false\n')
-    await ask(own, lineOf(page, /^npx (rollcall doctor)/m))
+    await ask(own, lineOf(page, /^node_modules\/\.bin\/(rollcall doctor)/m))
   })
 
   it('docs/guides/scheduled.md, with one cron job for default releases', async (t) => {

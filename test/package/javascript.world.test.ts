@@ -139,7 +139,7 @@ describe('JavaScript services that follow the printed steps', {
     await fleet.stop(7003, 'SIGKILL')
     await fleet.untilSettled()
 
-    const issued = await shell('npx rollcall token --name agents-2 --verbs read,plan,register', directory)
+    const issued = await shell('node_modules/.bin/rollcall token --name agents-2 --verbs read,plan,register', directory)
     const [, token] = /^token +(\S+)/m.exec(issued)
     const config = join(directory, 'rollcall.yaml')
     await appendFile(config, /^ {2}- \{ name: .*\n/m.exec(issued)[0])

@@ -75,7 +75,7 @@ async function upgradeProject(t: TestContext, version: string, host: string): Pr
     await (host === 'worker' ? addWorkerLines(printed, project) : addStackLines(printed, app))
     assert.match(await upgrade(), /^1\. Deploy/m)
   }
-  const steps = await shell('npx rollcall token --name second --verbs read,plan,register', project)
+  const steps = await shell('node_modules/.bin/rollcall token --name second --verbs read,plan,register', project)
   const [line] = /^ +(- )?\{.*sha256.*\n/m.exec(steps)
   await edit(config, (text) => (isToml ? text.replace('"auth": [\n', `$&${line}`) : text + line))
   await assertServes(linesBelow(steps, 'Deploy'), project, /^token +(\S+)/m.exec(steps)[1])

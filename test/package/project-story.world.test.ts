@@ -118,7 +118,9 @@ async function tellStory(t: TestContext, host: string): Promise<void> {
 
   await replaceToken(await shell(guideCommand('rollcall token --name'), project))
   // Someone who has lost the token, and has not read the guide.
-  const [, advised] = /^For nodes, run this instead:\n +(.*)/m.exec(await shell('npx rollcall token', project))
+  const [, advised] = /^For nodes, run this instead:\n +(.*)/m.exec(
+    await shell('node_modules/.bin/rollcall token', project),
+  )
   await replaceToken(await shell(advised, project))
 
   const stagingSteps = await shell(guideCommand('--app shop-staging', host), app)

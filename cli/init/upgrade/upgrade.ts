@@ -75,7 +75,7 @@ export async function upgradeProjects(host: FunctionHost, { flag, pack }: Upgrad
   return [
     ...projects.map((project) => describeUpgrade(project, file)),
     'The name, the config and the tokens are unchanged.',
-    // In the project itself, `npx rollcall` is the version that it has.
+    // The project's own command is the version that it already has.
     ...(projects.every(({ dependency }) => dependency === `file:${file}`) ? [newerTarballAdvice(host)] : []),
     ...numberSteps([...edits.flat(), deployStep(projects), ...projects.map((project) => clientStep(project, file))]),
     '',

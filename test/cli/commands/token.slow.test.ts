@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict'
+import { symlink } from 'node:fs/promises'
+import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { runCli } from '../../support/cli-process.ts'
 import { directoryWith } from '../set-up.ts'
@@ -45,6 +47,14 @@ describe('rollcall token never grants register by default, and does not guess wh
       assert.match(stderr, warning)
     })
   }
+
+  it('by its path if a project has it, because a plain npx would ask the registry in a fresh clone', async (t) => {
+    const cwd = await directoryWith(t, { 'app/rollcall.yaml': REGISTRY, 'node_modules/.bin/other': '' })
+    const command = join(cwd, 'node_modules/.bin/rollcall')
+    await symlink(join(import.meta.dirname, '../../../cli/main.ts'), command)
+    const options = { cwd: join(cwd, 'app'), program: [process.execPath, command], env: { npm_command: 'exec' } }
+    assert.match((await runCli(['token'], options)).stderr, /^ {2}\.\.\/node_modules\/\.bin\/rollcall token --name/m)
+  })
 
   it('in the form in which npx runs it', async (t) => {
     const cwd = await directoryWith(t, { 'a b.yaml': REGISTRY })

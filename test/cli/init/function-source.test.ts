@@ -185,7 +185,7 @@ describe("the client's lines", () => {
         /^2\. .*--url "\S+/ms.exec((await init(t, { ...project, ...REGISTRY }, { flag })).output)[0]
       const lines = await linesFor('shop')
       assert.match(lines, pattern)
-      assert.match(lines, /rollcall status --url "\$ROLLCALL_URL"$/)
+      assert.match(lines, / node_modules\/\.bin\/rollcall status --url "\$ROLLCALL_URL"$/)
       assert.equal(await linesFor('shop-staging'), lines)
     }
   })

@@ -21,7 +21,7 @@ describe('docs/guides/quickstart.md connects two nodes through a discovery funct
       const port = String(await freePort())
       const page = (await readDocument('docs/guides/quickstart.md')).replaceAll('8787', port)
       const commands = blocks(page, 'sh').flatMap((block) => block.trim().split('\n'))
-      const [serve, status] = commands.flatMap((line) => /^npx rollcall (.*)/.exec(line)?.[1] ?? [])
+      const [serve, status] = commands.flatMap((line) => /^node_modules\/\.bin\/rollcall (.*)/.exec(line)?.[1] ?? [])
       const [startClient, listPeers, result] = blocks(page, language)[0].split('\n')
       const epmd = await startEpmd()
       const directory = await temporaryDirectory({ 'rollcall.yaml': blocks(page, 'yaml')[0] })
