@@ -48,8 +48,29 @@ tunnel(Socket, Server, Timeout) ->
 secure(Socket, #{tls := none}, _) ->
     Socket;
 secure({gen_tcp, Socket}, #{tls := Options, host := Host}, Timeout) ->
-    All = [binary, {active, false}, {server_name_indication, Host} | Options()],
+    All = [binary, {active, false} | server_name(Host) ++ Options()],
     {ssl, require(ssl:connect(Socket, All, Timeout))}.
+
+%% SNI takes neither an IP address nor a final dot. Without SNI, ssl does not compare the certificate with the host.
+server_name(Host) ->
+    case inet:parse_strict_address(Host) of
+        {ok, Address} ->
+            [{server_name_indication, disable}, {verify_fun, {fun verify/3, [{ip, Address}, {dns_id, Host}]}}];
+        {error, _} ->
+            [{server_name_indication, string:trim(Host, trailing, ".")}]
+    end.
+
+verify(_, {bad_cert, _} = Reason, _) ->
+    {fail, Reason};
+verify(_, {extension, _}, Names) ->
+    {unknown, Names};
+verify(_, valid, Names) ->
+    {valid, Names};
+verify(Certificate, valid_peer, Names) ->
+    case public_key:pkix_verify_hostname(Certificate, Names) of
+        true -> {valid, Names};
+        false -> {fail, {bad_cert, hostname_check_failed}}
+    end.
 
 %% Sends a request and reads its response. The reason is `closed' only if no byte of a response has arrived.
 -spec request(socket(), server(), {string(), iodata(), headers(), binary()}, integer()) -> response().

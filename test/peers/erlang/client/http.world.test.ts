@@ -170,6 +170,32 @@ for (const otp of releases) {
       assert.match(await callOnce(peer, `url => "${url}"`), /response_too_large/)
     })
 
+    it('verify a certificate for an IP address or a name with a final dot, and send neither as the server name', async (t) => {
+      const directory = await temporaryDirectory()
+      t.after(() => directory.remove())
+      const peer = await bootAlone(t, otp)
+      for (const [names, host, expected] of [
+        ['IP:10.0.0.5', '10.0.0.5', /"name false"/],
+        ['IP:fd00::5', '[fd00::5]', /"name false"/],
+        ['DNS:10.0.0.5', '10.0.0.5', /"name false"/],
+        ['DNS:function.test', 'function.test.', /"name function\.test"/],
+        // The socket's own peer is the proxy, at 127.0.0.1.
+        ['IP:127.0.0.1,IP:10.0.0.6', '10.0.0.5', /TLS alert/],
+      ] as const) {
+        const { tls } = makeCertificates(directory.path, names)
+        const keys = { key: await readFile(tls.key), cert: await readFile(tls.cert) }
+        const secure = createServer(keys, (request, response) =>
+          responds(`name ${request.socket.servername}`)(request, response),
+        )
+        t.after(() => void secure.close())
+        await once(secure.listen(0, '127.0.0.1'), 'listening')
+        const proxy = await serveProxy(t, { handle: responds('proxy'), tunnelPort: String(secure.address().port) })
+        const options = `url => "https://${host}", proxy => {{"127.0.0.1", ${new URL(proxy.url).port}}, []}`
+        assert.match(await callOnce(peer, `${options}, cacertfile => "${tls.ca}"`), expected)
+        assert.match(await callOnce(peer, `${options}, cacertfile => "${directory.path}/other.pem"`), /TLS alert/)
+      }
+    })
+
     it('use the proxy unless the host is an exception, and verify the certificate through it', async (t) => {
       const directory = await temporaryDirectory()
       t.after(() => directory.remove())
