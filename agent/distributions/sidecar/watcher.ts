@@ -39,6 +39,9 @@ export interface WatcherOptions {
  * dials reconnects the node. So `Leave` keeps asking the sidecar (own-disconnects.ts) for a few seconds, with
  * exponential backoff. A peer that gets the notice for the first time starts a new `Leave`, so that it need not wait
  * for that backoff. Messages are sent with `nosuspend`, because a peer that hangs must not block the watcher.
+ *
+ * A C node that connects gets no notice: erl_call, with which a rebar3 release runs its commands, takes any message for
+ * its reply. Only a C node lacks the flag for spawn requests, so the watcher's own node refuses one at once.
  */
 const codeOf = (intent: Intent) => `
   case whereis(${AGENT_PROCESS}) of
@@ -52,6 +55,10 @@ const codeOf = (intent: Intent) => `
   Send = fun(To, Message) -> erlang:send(To, Message, [noconnect, nosuspend]) end,
   Announce = fun(Intent, Nodes) ->
     [Send({${AGENT_PROCESS}, Node}, {says, node(), Intent, Watcher}) || Node <- Nodes, Node =/= node(Agent)]
+  end,
+  IsCNode = fun(Node) ->
+    Request = spawn_request(Node, erlang, is_alive, [], [{reply, error_only}]),
+    receive {spawn_reply, Request, error, Reason} -> Reason =:= notsup after 0 -> false end
   end,
   AwaitAcks = fun AwaitAcks([]) -> ok; AwaitAcks([_ | Others]) -> receive heard -> AwaitAcks(Others) after 100 -> ok end end,
   SetIntent = fun(Intent) ->
@@ -95,7 +102,7 @@ const codeOf = (intent: Intent) => `
         CanLeaveAgain = get(intent) =:= leaves andalso CanLeave andalso not IsWaiting,
         CanLeaveAgain andalso put(leaver, spawn(fun() -> Leave(100) end));
       {nodeup, Node, _} ->
-        Announce(get(intent), [Node]),
+        (lists:member(Node, nodes(hidden)) andalso IsCNode(Node)) orelse Announce(get(intent), [Node]),
         IsFirst = get(intent) =:= leaves andalso not lists:member(Node, get(notified)),
         IsFirst andalso begin put(notified, [Node | get(notified)]), erase(leaver) end,
         Agent ! {up, Node};

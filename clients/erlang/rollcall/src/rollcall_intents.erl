@@ -2,7 +2,8 @@
 %%
 %% The process registered as `rollcall_agent' sends `{says, Node, Intent, Pid}' to each node that connects, and to all nodes when the intent
 %% changes. The receiver of `leaves' acknowledges with `heard', and stops dialling that node. Agents use the same messages. Older clients and
-%% agents ignore them.
+%% agents ignore them. A C node gets none: erl_call, with which a rebar3 release runs its commands, takes any message for
+%% its reply.
 %%
 %% A notice ends when its node restarts. The new node may have no client, or get no plan, so its peers ask it for its
 %% creation, the number that differs at each start.
@@ -11,7 +12,7 @@
 %% a crash. The node keeps its connections for the applications that stop later, and only plans dial it again.
 -module(rollcall_intents).
 
--export([announce/2, announce_leave/0, acknowledge/1]).
+-export([note_connected/1, announce/2, announce_leave/0, acknowledge/1]).
 -export([is_stopping/0, announce_shutdown/0, start_placeholder/0]).
 -export([record/3, has_left/3, leave_notices/2, leavers/1, has_restarted/1]).
 -export_type([intents/0, notice/0]).
@@ -24,15 +25,36 @@
 %% A node without a client or an agent never acknowledges a notice.
 -define(ACK_TIMEOUT, 100).
 
+%% Remembers whether a node that has just connected is a C node.
+-spec note_connected(node()) -> ok.
+note_connected(Node) ->
+    Hidden = nodes(hidden),
+    Others = [Other || Other <- rollcall_store:get(c_nodes, []), Other =/= Node, lists:member(Other, Hidden)],
+    rollcall_store:put(c_nodes, [Node || lists:member(Node, Hidden), is_c_node(Node)] ++ Others).
+
+%% Only a C node lacks the flag for spawn requests, so this node refuses the request itself, at once. Another node runs a
+%% function without effect. The request would wait for a full send buffer, so it is made only on a new connection.
+is_c_node(Node) ->
+    Request = spawn_request(Node, erlang, is_alive, [], [{reply, error_only}]),
+    receive
+        {spawn_reply, Request, error, Reason} -> Reason =:= notsup
+    after 0 ->
+        spawn_request_abandon(Request),
+        false
+    end.
+
+recipients(Nodes) ->
+    Nodes -- rollcall_store:get(c_nodes, []).
+
 %% Tells these nodes whether this one `stays' or `leaves'. Their acknowledgements go to the caller.
 announce(Intent, Nodes) ->
-    [send({rollcall_agent, Node}, {says, node(), Intent, self()}) || Node <- Nodes],
+    [send({rollcall_agent, Node}, {says, node(), Intent, self()}) || Node <- recipients(Nodes)],
     ok.
 
 %% Tells all connected nodes that this one leaves, and waits for their acknowledgements. A disconnect discards messages that are
 %% still queued, and a peer that misses the notice dials this node again.
 announce_leave() ->
-    Nodes = nodes(connected),
+    Nodes = recipients(nodes(connected)),
     announce(leaves, Nodes),
     await_acks(Nodes).
 
@@ -43,7 +65,7 @@ is_stopping() ->
 
 -spec announce_shutdown() -> ok.
 announce_shutdown() ->
-    Nodes = [Node || is_stopping(), Node <- nodes(connected)],
+    Nodes = [Node || is_stopping(), Node <- recipients(nodes(connected))],
     [send({rollcall_agent, Node}, {node_stopping, self()}) || Node <- Nodes],
     await_acks(Nodes).
 

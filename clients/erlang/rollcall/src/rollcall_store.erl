@@ -5,7 +5,7 @@
 
 -export([open/0, put/2, get/2, is_first/1]).
 
--type key() :: client | lease | is_starting | crashes.
+-type key() :: client | c_nodes | lease | is_starting | crashes.
 
 -spec open() -> ok.
 open() ->

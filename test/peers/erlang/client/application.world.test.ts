@@ -3,10 +3,12 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
-import { joinReleases } from '../../../support/otp.ts'
+import { responds, serveLoopback } from '../../../support/loopback.ts'
+import { joinReleases, missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
+import { erlCall } from '../erl-call.ts'
 import type { Peer } from '../erlang.ts'
-import { type Lab, labSuite, logOf, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
+import { type Lab, labSuite, logOf, openLab, PATIENT, startAlone, statusOf, untilStatus } from './client-lab.ts'
 import {
   type ClientVersion,
   loadChanged,
@@ -21,6 +23,20 @@ const SHORT_DRAIN = { web: { interval: '1s', policy: { drain: '2s' } } }
 const talkTo = ({ node }: Peer) => `spawn(fun Send() -> {replica, '${node}'} ! sync, timer:sleep(300), Send() end)`
 const untilPrints = (peer: Peer, text: string) => until(text, () => peer.output().includes(text), { hint: peer.output })
 const countLogged = async (peer: Peer, text: string) => (await logOf(peer)).split(text).length - 1
+
+for (const otp of releases) {
+  it(`the client sends nothing to erl_call, which would take it for its reply, on OTP ${otp}`, {
+    skip: missingReleases([otp]),
+  }, async (t) => {
+    const { url } = await serveLoopback(t, responds('formed yes\nrecheck 60000\nstate {}\n'))
+    const peer = await startAlone(t, otp, url)
+    await untilStatus(peer, 'formed', 'true')
+    // The client responds to this only after it has handled the nodeup.
+    assert.match(await erlCall(peer, 'rollcall status []'), /formed/)
+    assert.equal(await erlCall(peer, 'rollcall leave []'), 'ok')
+    assert.match(await erlCall(peer, 'rollcall status []'), /left/)
+  })
+}
 
 for (const otp of joinReleases) {
   async function startShop(lab: Lab, host: number, client?: ClientVersion): Promise<Peer> {

@@ -7,6 +7,7 @@ import type { Distribution } from '../../../../agent/distributions/distribution.
 import { distributionOf } from '../../../../agent/distributions/member.ts'
 import { startMember } from '../../../../beam/member.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
+import { erlCall } from '../erl-call.ts'
 import { COUNT_NODEDOWN, type Epmd, NODEDOWNS, type Peer, startEpmd, startErl } from '../erlang.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
@@ -57,6 +58,14 @@ for (const otp of releases) {
     }
 
     const leftOf = (agent: Distribution | undefined) => Object.keys(agent?.farewells?.() ?? {})
+
+    test('sends no notice to erl_call, which would take it for its reply', async (t) => {
+      const peer = await start(t)
+      const agent = await sidecar(t, peer)
+      assert.equal(await erlCall(peer, 'timer sleep [200]'), 'ok')
+      await agent.leave()
+      assert.equal(await erlCall(peer, 'timer sleep [200]'), 'ok')
+    })
 
     test('sends a leave notice to all its peers, and to each that connects later', async (t) => {
       const { peers, agents } = await mesh(t, 3)
