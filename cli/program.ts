@@ -3,6 +3,7 @@
 import { Argument, Command, CommanderError, Option } from 'commander'
 import { readNodeList } from '../core/model/node-list.ts'
 import { readList } from '../core/model/parse-name.ts'
+import { FUNCTION_HOSTS } from './shared/function-project.ts'
 import { printError, writeStdout } from './shared/print.ts'
 import { runAsProcess, endAtSignal } from './shared/own-process.ts'
 import { findCommandConfig } from './shared/read-config.ts'
@@ -35,7 +36,7 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error
 })
 
-const PLATFORMS = ['kubernetes', 'fly', 'compose', 'local', 'worker', 'lambda'] as const
+const PLATFORMS = [...FUNCTION_HOSTS, 'kubernetes', 'fly', 'compose', 'local'] as const
 const SHELLS = ['bash', 'zsh', 'fish'] as const
 
 /** Loads the code of each command when it runs: `agent` runs for weeks and should not keep the other commands in memory. */
@@ -131,12 +132,12 @@ function createProgram(exit: (code: number) => void): Command {
     .option('--app <name>', 'the name of the app, from which the generated names are made (default: detected)')
     .option(
       '--source <source>',
-      "for lambda and worker: a source as in the config, such as registry or 'ec2: { tags: { app: shop } }'; repeatable",
+      "for a function: a source as in the config, such as registry or 'ec2: { tags: { app: shop } }'; repeatable",
       (text, earlier: readonly string[] | undefined) => [...(earlier ?? []), text],
     )
     .option(
       '--upgrade',
-      'for lambda and worker: put this version into the project, and keep its name, config and tokens',
+      'for a function: put this version into the project, and keep its name, config and tokens',
     )
   command('agent', 'keep the nodes connected, as a controller or as a sidecar, until SIGTERM')
   command('once', 'run one round: query the sources, then connect and disconnect nodes').option(...state)

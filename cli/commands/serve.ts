@@ -1,4 +1,5 @@
 // `rollcall serve`: runs the discovery function of functions/server/ as a process.
+import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { parseWholeConfig } from '../../agent/config/read.ts'
 import { createLog } from '../../agent/run/log.ts'
@@ -11,7 +12,7 @@ import { reloadAtHangup } from '../shared/hangup.ts'
 import { type CommonOptions, logLevelOf } from '../shared/load-config.ts'
 import { ownCommand } from '../shared/own-command.ts'
 import { untilSignal } from '../shared/own-process.ts'
-import { readCommandConfig } from '../shared/read-config.ts'
+import { describeConfigElsewhere, readCommandConfig } from '../shared/read-config.ts'
 
 type MinLevel = Config['log']['level']
 
@@ -21,6 +22,7 @@ export async function serve(options: CommonOptions & { port: string; host: strin
   if (!/^\d+$/.test(options.port) || port > 65_535) {
     throw new RollcallError('usage', `Invalid --port ${JSON.stringify(options.port)}. Use an integer from 0 to 65535.`)
   }
+  requireConfigFile(options.config)
   const config = await readConfig(options.config)
   const log = createServerLog(logLevelOf(options, config))
   const starting = Promise.withResolvers<ReloadableServer>()
@@ -52,6 +54,13 @@ export async function serve(options: CommonOptions & { port: string; host: strin
   isStopping = true
   await server.close()
   return 0
+}
+
+/** The other commands advise a plain `init`, which writes an agent's config. */
+function requireConfigFile(file: string): void {
+  if (existsSync(file)) return
+  const advice = `Run ${ownCommand()} init serve to write one, or pass --config <file>.`
+  throw new RollcallError('config', describeConfigElsewhere(file) ?? `Config file not found: ${file}. ${advice}`)
 }
 
 async function readConfig(file: string): Promise<Config> {

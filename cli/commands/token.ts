@@ -97,12 +97,11 @@ function describeEntry(entry: Entry, { file, entries }: KnownConfig): string[] {
 
 function stepsFor({ file, entries }: KnownConfig): Step[] {
   const project = file === undefined ? undefined : projectIn(dirname(file))
+  const deploy = project && deployCommand(project)
   const removal =
     "If it replaces a token, wait until that one's name has left the function's log. Then delete its entry, and repeat step 1."
   return [
-    project === undefined
-      ? ['Reload or deploy the function.']
-      : ['Deploy the function:', `  ${deployCommand(project)}`],
+    deploy === undefined ? ['Reload, restart or deploy the function.'] : ['Deploy the function:', `  ${deploy}`],
     ['Give the token to its callers, usually in ROLLCALL_TOKEN. Restart nodes one at a time.'],
     entries.length > 0 ? [removal] : [],
   ]

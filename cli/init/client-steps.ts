@@ -3,6 +3,7 @@
 // in every environment.
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
+import type { FunctionHost } from '../shared/function-project.ts'
 import type { Step } from '../shared/steps.ts'
 import { sourcesOf, topologiesOf } from './function-config.ts'
 import { nameStep } from './name-step.ts'
@@ -15,6 +16,7 @@ import { TEMPLATES } from './templates.ts'
 
 /** The function, and the app that calls it. */
 interface ClientContext {
+  readonly host: FunctionHost
   readonly directory: string
   readonly served: RawConfig
   readonly project: BeamProject
@@ -45,7 +47,7 @@ const NO_PROJECT =
 const STEPS = { elixir: elixirSteps, erlang: erlangSteps, gleam: gleamSteps }
 
 /** The files and the edits that connect the nodes of the function's first topology. */
-export function clientSteps({ directory, served, project, release }: ClientContext): ClientSteps {
+export function clientSteps({ host, directory, served, project, release }: ClientContext): ClientSteps {
   const [[topology, options] = ['', {}], ...others] = topologiesOf(served)
   const sources = sourcesOf(options)
   const client = `${directory}/client`
@@ -56,13 +58,14 @@ export function clientSteps({ directory, served, project, release }: ClientConte
     registers: sources.some((source) => 'registry' in source),
   }
   const { language, clusterings } = project
+  const isServerless = host !== 'serve'
   const remarks = [
     language === undefined && NO_PROJECT,
     others.length > 0 && `These lines are for the topology ${settings.topology}. Each node joins one topology.`,
     clusterings.length > 0 &&
       'Remove the old clustering library once the nodes connect. dns_cluster may stay: docs/guides/migrating.md.',
-    !settings.registers && NO_REGISTRY,
-    sources.some(usesPublicDns) && 'On this host, the dns source resolves only public names.',
+    isServerless && !settings.registers && NO_REGISTRY,
+    isServerless && sources.some(usesPublicDns) && 'On this host, the dns source resolves only public names.',
     ...new Set(Object.values(release.compared).flatMap(({ warnings }) => warnings)),
     ...release.cookieFiles.map((file) => `${file} sets the cookie. Each environment needs its own.`),
   ].filter((line) => line !== false)

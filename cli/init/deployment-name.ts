@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import { parseJsonc, WRANGLER_FILES } from '../shared/function-project.ts'
+import { DEPLOYMENT_FIELD, parseJsonc, WRANGLER_FILES } from '../shared/function-project.ts'
 import { type Claim, disagreementNotes } from './project/disagreement.ts'
 import type { ProjectFile, ProjectFiles } from './project/project-files.ts'
 
@@ -40,6 +40,7 @@ interface GeneratedFile {
 }
 
 const STACK = { file: 'cdk.json', beside: 'rollcall.yaml', name: /"name"\s*:\s*"([\w-]+)"/ }
+const SERVER_NAME = new RegExp(String.raw`"${DEPLOYMENT_FIELD}"\s*:\s*"([\w-]+)"`)
 const GENERATED = {
   kubernetes: {
     file: 'statefulset.yaml',
@@ -55,6 +56,7 @@ const GENERATED = {
     sign: /\b(ROLLCALL_CONFIG|rollcall\/dist)\b/,
     name: /^name *= *["']([\w-]+)/m,
   },
+  serve: { file: 'package.json', beside: 'rollcall.yaml', sign: SERVER_NAME, name: SERVER_NAME },
   lambda: { ...STACK, sign: /^(?![^]*"subnets")/ },
   scheduled: { ...STACK, sign: /"subnets"/ },
 } satisfies Record<string, GeneratedFile>

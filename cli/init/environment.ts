@@ -1,13 +1,14 @@
 // A further environment, such as staging: `init worker --app shop-staging` beside production's directory. It runs the
 // same release as production, so it needs the same topologies and basenames. It must share nothing through which its
-// nodes could find production's: no token, no table and no source that lists nodes.
+// nodes could find production's: no token, no store and no source that lists nodes.
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { PRIVATE_HOSTS } from '../../core/config/registry-warnings.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
-import { OWN_TABLE } from '../deploy/lambda.ts'
 import { sourcesOf, topologiesOf } from './function-config.ts'
 import { SOURCE_FLAG } from './source-flag.ts'
+
+const STORE_OPTIONS = new Set(['store', 'file', 'table', 'region', 'endpoint', 'url'])
 
 /** The directory of an environment: `rollcall-worker-staging` for `shop-staging-rollcall` beside `shop-rollcall`. */
 export function environmentDirectory(name: string, production: { name: string; directory: string }): string {
@@ -42,7 +43,7 @@ export function environmentConfig(production: RawConfig, sources: readonly RawCo
     const keepsRegistry = !given?.some((source) => 'registry' in source)
     const registries = before.filter((source) => keepsRegistry && 'registry' in source)
     if (!keepsRegistry) topology['hosts'] ??= [...PRIVATE_HOSTS]
-    topology['sources'] = [...(given ?? []), ...registries.map(withOwnTable)]
+    topology['sources'] = [...(given ?? []), ...registries.map(withoutStore)]
   }
   return raw
 }
@@ -54,7 +55,8 @@ export function withoutSharedTokens(given: RawConfig, production: RawConfig): Ra
   return hashesOf(given).some((hash) => hashesOf(production).includes(hash)) ? rest : given
 }
 
-function withOwnTable({ registry }: RawConfig): RawConfig {
-  const options = fieldsOf(registry)
-  return { registry: 'table' in options ? { ...options, table: OWN_TABLE } : options }
+/** The host's generator then gives the registry a store of its own. */
+function withoutStore({ registry }: RawConfig): RawConfig {
+  const options = Object.entries(fieldsOf(registry)).filter(([name]) => !STORE_OPTIONS.has(name))
+  return { registry: Object.fromEntries(options) }
 }

@@ -1,11 +1,13 @@
-// What `rollcall init worker` and `rollcall init lambda` share: a self-contained npm project that deploys rollcall from a tarball.
+// What `rollcall init worker`, `init lambda` and `init serve` share: a self-contained npm project that installs rollcall
+// from a tarball.
 import { formatPath } from '../../core/schema/errors.ts'
 import { withSecretVariables } from '../config/literal-secrets.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import type { FunctionHost } from '../shared/function-project.ts'
 import type { Step } from '../shared/steps.ts'
 import { type DeploymentKind, type DeploymentName, findExistingName, nameDeployment } from './deployment-name.ts'
-import { CONFIG, type InitOutput, withArchive } from './output.ts'
+import { topologiesWithRegistry } from './function-config.ts'
+import { type InitOutput, withArchive } from './output.ts'
 import type { PackageArchive } from './package-archive.ts'
 import { readApplication } from './project/application.ts'
 import type { ProjectFiles } from './project/project-files.ts'
@@ -26,7 +28,7 @@ export interface ProjectConfig {
 /** The rollcall and the Node.js that run `init`. */
 export interface Installation {
   readonly archive: PackageArchive
-  /** Whether this Node.js runs TypeScript. wrangler and the CDK app both need a version that does. */
+  /** Whether this Node.js runs TypeScript. Such a version also runs wrangler, the CDK app and `node:sqlite`. */
   readonly runsTypeScript: boolean
 }
 
@@ -34,6 +36,8 @@ export interface Installation {
 interface FunctionDirectory extends InitOutput {
   /** The npm packages that it needs besides rollcall. */
   readonly packages: Readonly<Record<string, string>>
+  /** Further fields of its package.json. */
+  readonly manifest?: object
 }
 
 /** What the generator for a host returns. */
@@ -50,7 +54,7 @@ export interface HostOutput extends InitOutput {
 /** The part of the manual about `alert` and `?strict`. */
 export const ALERT_GUIDE = 'docs/reference/monitoring.md#a-dead-cluster'
 
-// npx puts the commands of a directory's packages first in the PATH, so the tools there run on this Node.js.
+// npx and npm start put the commands of a directory's packages first in the PATH, so they run on this Node.js.
 const LOCAL_NODE_VERSION = '24.21.0'
 
 /** The directory of an app's first deployment on a host. */
@@ -84,7 +88,7 @@ export function withoutLiteralSecrets(written: RawConfig, { file, env }: Project
 /** Makes the directory `name`, with a package.json that installs rollcall from the tarball beside it. */
 export function packageDirectory(
   name: string,
-  { packages, files, notes, next }: FunctionDirectory,
+  { packages, manifest, files, notes, next }: FunctionDirectory,
   { archive, runsTypeScript }: Installation,
 ): HostOutput {
   const dependencies = { rollcall: `file:${archive.file}`, ...packages }
@@ -92,12 +96,12 @@ export function packageDirectory(
     ? { engines: { node: '>=22.18' }, dependencies }
     : { dependencies: { ...dependencies, node: LOCAL_NODE_VERSION }, allowScripts: { node: true } }
   const all = {
-    'package.json': jsonText({ name, private: true, type: 'module', ...needs }),
+    'package.json': jsonText({ name, private: true, type: 'module', ...manifest, ...needs }),
     ...files,
     // Many projects ignore *.tgz, and this directory cannot be installed without it.
     '.gitignore': `${files['.gitignore'] ?? ''}!rollcall-*.tgz\n`,
   }
-  const nodeNote = `The deployment tools need Node.js 22.18 or later, so npm install also puts Node.js ${LOCAL_NODE_VERSION} into ${name}.`
+  const nodeNote = `The commands in ${name} need Node.js 22.18 or later, so npm install also puts Node.js ${LOCAL_NODE_VERSION} there.`
   const first = {
     files: Object.fromEntries(Object.entries(all).map(([path, text]) => [`${name}/${path}`, text])),
     notes: runsTypeScript ? notes : [...notes, nodeNote],
@@ -106,9 +110,12 @@ export function packageDirectory(
   return { ...withArchive(first, name, archive), directory: name }
 }
 
-/** Says where the config is now. */
-export function configNote(directory: string): string {
-  return `Change the config in ${directory}/${CONFIG}. It is validated before each deployment.`
+/** Says how to monitor each topology with a registry, which forgets its dead nodes. */
+export function monitorNotes(raw: RawConfig): string[] {
+  return topologiesWithRegistry(raw).map(([topology]) => {
+    const path = `/v1/topologies/${encodeURIComponent(topology)}/health?strict&members=N`
+    return `To notice dead nodes, point an uptime monitor at ${path}, for N nodes: ${ALERT_GUIDE}.`
+  })
 }
 
 /** The text of a JSON file. */

@@ -1,4 +1,4 @@
-// Decides which deployment `init worker` or `init lambda` writes, and where its config comes from:
+// Decides which discovery function `init` writes, and where its config comes from:
 //
 // - A new deployment gets the config that the user supplies, or one that `init` makes up.
 // - Another name beside an existing project is a further environment (environment.ts).
@@ -22,7 +22,7 @@ import type { InitContext } from './platform.ts'
 import type { ProjectFiles } from './project/project-files.ts'
 import { readSources, SOURCE_FLAG } from './source-flag.ts'
 
-/** The options of `init worker` and `init lambda`. */
+/** The options of `init worker`, `init lambda` and `init serve`. */
 export interface FunctionContext extends InitContext {
   /** The config file. The default one need not exist. */
   readonly file: string

@@ -1,4 +1,5 @@
-// `init lambda` and `init worker`: picks the config, calls the host's generator, and numbers the steps to a cluster.
+// `init worker`, `init lambda` and `init serve`: picks the config, calls the host's generator, and numbers the steps to
+// a cluster.
 import { functionWarnings } from '../config/function-warnings.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import type { FunctionHost } from '../shared/function-project.ts'
@@ -8,26 +9,22 @@ import { clientSteps } from './client-steps.ts'
 import { hasPrivateHosts, topologiesOf, topologiesWithRegistry } from './function-config.ts'
 import type { HostOutput } from './function-directory.ts'
 import { findOrigin, type FunctionContext } from './function-origin.ts'
-import { isJavaScriptProject, javascriptSteps, START_SERVICES } from './javascript-steps.ts'
+import { isJavaScriptProject, javascriptSteps, startServicesStep } from './javascript-steps.ts'
 import { lambdaFiles } from './lambda.ts'
-import type { InitOutput } from './output.ts'
+import { CONFIG, type InitOutput } from './output.ts'
 import { readProject } from './project/project.ts'
 import { openProject } from './project/project-files.ts'
 import { readRelease } from './project/release.ts'
 import { section, skippedNotes } from './report.ts'
+import { serveFiles } from './serve.ts'
 import { strategyNotes } from './source-flag.ts'
 import { strategyNamed } from './strategies/table.ts'
 import { workerFiles } from './worker.ts'
 
-const GENERATORS = { lambda: lambdaFiles, worker: workerFiles }
+const GENERATORS = { lambda: lambdaFiles, serve: serveFiles, worker: workerFiles }
 
 const PRIVATE_ONLY =
   "The nodes dial only private addresses. If a node's name has a host name or a public address, add a wildcard or your subnet's range under hosts."
-const START: Step = [
-  'Start the nodes with these variables. Set them at run time, and with other values in each environment:',
-  '  ROLLCALL_URL (the deployment prints it), ROLLCALL_TOKEN, and one RELEASE_COOKIE or -setcookie',
-  'The nodes must reach each other on port 4369 and on their distribution ports: docs/reference/network.md.',
-]
 
 /** Generates the directory that deploys to a host. Throws `config` or `usage` if the config cannot work there. */
 export async function generateFunctionFiles(host: FunctionHost, context: FunctionContext): Promise<InitOutput> {
@@ -44,38 +41,50 @@ export async function generateFunctionFiles(host: FunctionHost, context: Functio
   const alternatives =
     sources !== undefined || isEnvironment ? [] : strategyNotes(project.clusterings, { host, app: flag, hasRegistry })
   const notes = [...originNotes, ...generated.notes, ...hostsNotes(served), ...alternatives, ...skippedNotes(files)]
-  const warnings = section('Warnings:', warningsOf(generated, origin.file))
+  const warnings = section('Warnings:', warningsOf(generated, host, origin.file))
   if (served === undefined) return { ...generated, notes: [...notes, ...warnings] }
 
   const client = isEnvironment
     ? undefined
-    : clientSteps({ directory, served, project, release: readRelease(files, project) })
+    : clientSteps({ host, directory, served, project, release: readRelease(files, project) })
   const isJavaScript = isJavaScriptProject(files)
   const tarball = installation.archive.file
   const app = client && isJavaScript ? javascriptSteps({ directory, tarball, served, files }) : client
+  const [where, url] =
+    host === 'serve'
+      ? [', on a machine that the nodes can reach', 'ROLLCALL_URL (http://<that machine>:8787)']
+      : ['', 'ROLLCALL_URL (the deployment prints it)']
   const steps = numberSteps([
     tokens,
     ...(app?.steps ?? []),
-    section('Deploy the function:', next),
-    isJavaScript ? START_SERVICES : START,
+    section(`Deploy the function${where}:`, next),
+    isJavaScript ? startServicesStep(url) : startNodesStep(url),
     section(`Check the cluster, in ${directory}:`, [`${INSTALLED_COMMAND} status --url "$ROLLCALL_URL"`]),
   ])
-  const remarks = [...(app?.remarks ?? []), `The pages named here are in ${directory}/node_modules/rollcall.`]
+  const places = `The config is ${directory}/${CONFIG}. The pages named here are in ${directory}/node_modules/rollcall.`
   return {
     ...generated,
     files: { ...generated.files, ...client?.files },
     libraries: client?.libraries ?? {},
-    notes: [...notes, ...steps, '', ...remarks, ...warnings],
+    notes: [...notes, ...steps, '', ...(app?.remarks ?? []), places, ...warnings],
     next: [],
   }
+}
+
+function startNodesStep(url: string): Step {
+  return [
+    'Start the nodes with these variables. Set them at run time, and with other values in each environment:',
+    `  ${url}, ROLLCALL_TOKEN, and one RELEASE_COOKIE or -setcookie`,
+    'The nodes must reach each other on port 4369 and on their distribution ports: docs/reference/network.md.',
+  ]
 }
 
 function hostsNotes(served: RawConfig = {}): string[] {
   return topologiesOf(served).some(([, topology]) => hasPrivateHosts(topology)) ? [PRIVATE_ONLY] : []
 }
 
-/** The host's own warnings, and those of `rollcall config --json`, most of which a deployed function does not log. */
-function warningsOf({ served, warnings = [] }: HostOutput, file: string): string[] {
-  const general = served === undefined ? [] : functionWarnings(served, served, file)
+/** The host's own warnings, and those of `rollcall config --json`, most of which a serverless function does not log. */
+function warningsOf({ served, warnings = [] }: HostOutput, host: FunctionHost, file: string): string[] {
+  const general = served === undefined || host === 'serve' ? [] : functionWarnings(served, served, file)
   return [...new Set([...warnings, ...general.map(({ message }) => message)])]
 }

@@ -14,6 +14,7 @@ import { generateInitFiles, type InitPlatform } from './platform.ts'
 import { section } from './report.ts'
 import { upgradeProjects } from './upgrade/upgrade.ts'
 import { type FileEntry, writeFiles } from './write-files.ts'
+import { FUNCTION_HOSTS, type FunctionHost } from '../shared/function-project.ts'
 import type { CommonOptions } from '../shared/load-config.ts'
 import { ownCommand } from '../shared/own-command.ts'
 import { printLines } from '../shared/print.ts'
@@ -27,6 +28,8 @@ interface InitOptions extends CommonOptions {
 
 /** `isFileNamed`: whether `config` is the value of `--config`. */
 type GivenOptions = InitOptions & { readonly isFileNamed: boolean }
+
+const ONLY_FOR_FUNCTIONS = 'applies only to init worker, init lambda and init serve.'
 
 /** Writes a config for the project, or a directory that deploys a discovery function. Throws `usage` rather than overwrite a file. */
 export async function init(options: InitOptions, platform?: string, command?: Command): Promise<number> {
@@ -72,9 +75,7 @@ export async function init(options: InitOptions, platform?: string, command?: Co
 }
 
 async function upgrade(platform: string | undefined, options: GivenOptions): Promise<number> {
-  if (platform !== 'worker' && platform !== 'lambda') {
-    throw new RollcallError('usage', '--upgrade applies only to init lambda and init worker.')
-  }
+  if (!isFunctionHost(platform)) throw new RollcallError('usage', `--upgrade ${ONLY_FOR_FUNCTIONS}`)
   if (options.source !== undefined || options.isFileNamed) {
     throw new RollcallError('usage', "--upgrade keeps the project's config. Remove --source and --config.")
   }
@@ -85,9 +86,13 @@ async function upgrade(platform: string | undefined, options: GivenOptions): Pro
 async function filesFor(platform: string | undefined, options: GivenOptions): Promise<InitOutput> {
   const { config: file, isFileNamed, app: flag, source: sources } = options
   const context = { directory: '.', env: process.env, flag, pack: packRunningPackage }
-  if (platform === 'worker' || platform === 'lambda') {
+  if (isFunctionHost(platform)) {
     return await generateFunctionFiles(platform, { ...context, file, isFileNamed, sources })
   }
-  if (sources !== undefined) throw new RollcallError('usage', '--source applies only to init lambda and init worker.')
+  if (sources !== undefined) throw new RollcallError('usage', `--source ${ONLY_FOR_FUNCTIONS}`)
   return await generateInitFiles(platform as InitPlatform | undefined, context)
+}
+
+function isFunctionHost(platform: string | undefined): platform is FunctionHost {
+  return FUNCTION_HOSTS.some((host) => host === platform)
 }

@@ -14,19 +14,21 @@ interface ServiceContext {
   readonly files: ProjectFiles
 }
 
-/** The step after the deployment. */
-export const START_SERVICES: Step = [
-  'Start the services with these variables. Set them at run time, and with other values in each environment:',
-  '  ROLLCALL_URL (the deployment prints it), ROLLCALL_TOKEN, HOST and PORT',
-  'HOST and PORT are where the others reach the service, such as 10.0.0.5 and 3000.',
-]
-
 const INSTALL_BY_LOCK_FILE = new Map([
   ['pnpm-lock.yaml', 'pnpm add '],
   ['yarn.lock', 'yarn add rollcall@file:'],
   ['bun.lock', 'bun add '],
   ['bun.lockb', 'bun add '],
 ])
+
+/** The step after the deployment. `url` describes the variable with the function's URL. */
+export function startServicesStep(url: string): Step {
+  return [
+    'Start the services with these variables. Set them at run time, and with other values in each environment:',
+    `  ${url}, ROLLCALL_TOKEN, HOST and PORT`,
+    'HOST and PORT are where the others reach the service, such as 10.0.0.5 and 3000.',
+  ]
+}
 
 /** Whether the directory has a package.json, and no BEAM project. */
 export function isJavaScriptProject(files: ProjectFiles): boolean {

@@ -2,13 +2,12 @@
 import { stringify } from 'yaml'
 import { OWN_TABLE, readDeployment, readScheduled } from '../deploy/lambda.ts'
 import { functionPart, type RawConfig } from '../deploy/function-config.ts'
-import { deployCommand } from '../shared/function-project.ts'
+import { CDK_DEPLOY } from '../shared/function-project.ts'
 import { findExistingName } from './deployment-name.ts'
 import { configForHost, functionConfigText, type HostConfig, topologiesWithRegistry } from './function-config.ts'
 import { CONFIG } from './output.ts'
 import {
   ALERT_GUIDE,
-  configNote,
   type HostOutput,
   type ProjectConfig,
   type Installation,
@@ -20,7 +19,8 @@ import {
 } from './function-directory.ts'
 import { TEMPLATES } from './templates.ts'
 
-const SCHEDULED_NOTES = [
+const scheduledNotes = (directory: string): string[] => [
+  `Change the config in ${directory}/${CONFIG}. It is validated before each deployment.`,
   'This is a scheduled controller, because the config has mode: controller and no auth.',
   'For a discovery function instead, pass --source. Or add the auth entry that rollcall token prints, and a basename to each source that lists addresses.',
   'Lambda runs this controller once a minute. Add the IDs of its subnets and security groups to cdk.json.',
@@ -49,14 +49,14 @@ export function lambdaFiles(given: ProjectConfig, installation: Installation): H
       '.gitignore': 'node_modules\ndist\n',
       ...(isScheduled ? scheduledStack : functionStack),
     },
-    notes: [...notes, ...nameNotes, ...deployed.notes, configNote(directory), ...(isScheduled ? SCHEDULED_NOTES : [])],
+    notes: [...notes, ...nameNotes, ...deployed.notes, ...(isScheduled ? scheduledNotes(directory) : [])],
     next: [
       ...deployed.next,
       ...variables.map(
         (each) => `aws ssm put-parameter --type SecureString --name /${name}/${each} --value "$${each}"`,
       ),
       'npx cdk bootstrap',
-      deployCommand({ directory, host: 'lambda' }),
+      CDK_DEPLOY,
     ],
   }
   return {

@@ -62,7 +62,7 @@ const SIGNS: readonly (readonly [name: string, directory: string, file: RegExp])
 const UNKNOWN_LANGUAGE =
   'init found no mix.exs, gleam.toml or rebar.config here, so it does not know the language, or how the nodes start.'
 const FOR_JAVASCRIPT =
-  'These files are for Erlang nodes. For a JavaScript service, delete them and run rollcall init worker: docs/guides/javascript.md.'
+  'These files are for Erlang nodes. For a JavaScript service, delete them and run rollcall init worker or init serve: docs/guides/javascript.md.'
 
 /** Generates the files for a project. Without `platform`, it is detected. */
 export async function generateInitFiles(platform: InitPlatform | undefined, given: InitContext): Promise<InitOutput> {

@@ -1,10 +1,11 @@
-// The `--source` flag of `init lambda` and `init worker`: reads its value, and suggests one for a project's strategy.
+// The `--source` flag of a discovery function's `init`: reads its value, and suggests one for a project's strategy.
 import { fieldsOf, parseYaml } from '../../agent/config/yaml.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { functionSourceSchemas } from '../../core/config/function-config.ts'
 import { placeholder } from '../../core/config/text/placeholders.ts'
 import { requireUsable } from '../../core/config/value-checks.ts'
 import { knownKeys } from '../../core/schema/errors.ts'
+import { postgresOptionsSchema } from '../../core/sources/postgres.ts'
 import { functionSources } from '../config/function-warnings.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import type { FunctionHost } from '../shared/function-project.ts'
@@ -28,9 +29,11 @@ export const SOURCE_FLAG = '--source'
 
 const SCHEMAS: Readonly<Record<FunctionHost, Readonly<Record<string, unknown>>>> = {
   lambda: functionSources,
+  serve: { ...functionSources, postgres: postgresOptionsSchema },
   worker: functionSourceSchemas,
 }
-const EXAMPLES = { lambda: 'ec2: { tags: { app: shop } }', worker: 'dns: { query: nodes.example.com }' }
+const DNS_EXAMPLE = 'dns: { query: nodes.example.com }'
+const EXAMPLES = { lambda: 'ec2: { tags: { app: shop } }', serve: DNS_EXAMPLE, worker: DNS_EXAMPLE }
 
 /** Reads the values of the flag. The host's generator validates the options of the sources. */
 export function readSources(texts: readonly string[], target: SourceTarget): RawConfig[] {
@@ -86,7 +89,11 @@ export function strategyNotes(
     if (translation === undefined) return [`${found} init cannot translate it. ${instead}`]
     const { kind } = translation.source
     // A cluster's DNS name is nearly always private, and the name itself does not show whether it is.
-    if (kind === 'dns') return [`${found} A function on this host cannot resolve private names. ${instead}`]
+    if (kind === 'dns' && host !== 'serve') {
+      return [`${found} A function on this host cannot resolve private names. ${instead}`]
+    }
+    // Once the old library is gone, no node announces itself to a source such as postgres.
+    if (strategyNamed(clustering.strategy)?.isAnnounced && canQuery(host, kind)) return [`${found} ${instead}`]
     const able = [host, 'lambda' as const].find((each) => canQuery(each, kind))
     if (able === undefined) return [`${found} A function on this host has no ${kind} source. ${instead}`]
     const source = shellWord(`${kind}: ${toFlowYaml(optionsForFunction(translation.source))}`)

@@ -3,14 +3,13 @@
 import { functionPart, variablesOf } from '../deploy/function-config.ts'
 import { checkWorkerConfig } from '../deploy/worker.ts'
 import { WRANGLER_FILE, wranglerCommand } from '../shared/function-project.ts'
-import { configForHost, functionConfigText, topologiesWithRegistry } from './function-config.ts'
+import { configForHost, functionConfigText } from './function-config.ts'
 import {
-  ALERT_GUIDE,
-  configNote,
   type HostOutput,
   type ProjectConfig,
   type Installation,
   mainDirectory,
+  monitorNotes,
   nameFunction,
   packageDirectory,
   withoutLiteralSecrets,
@@ -41,14 +40,7 @@ export function workerFiles(given: ProjectConfig, installation: Installation): H
       ...TEMPLATES.workerCode,
       '.gitignore': 'node_modules\n.wrangler\n.dev.vars*\n',
     },
-    notes: [
-      ...notes,
-      ...nameNotes,
-      ...deployed.notes,
-      FREE_PLAN,
-      ...topologiesWithRegistry(raw).map(([topology]) => monitorNote(topology)),
-      configNote(directory),
-    ],
+    notes: [...notes, ...nameNotes, ...deployed.notes, FREE_PLAN, ...monitorNotes(raw)],
     next: [
       ...deployed.next,
       wranglerCommand('login'),
@@ -74,9 +66,4 @@ required = ${JSON.stringify(secrets)}
 command = "node check.js"
 watch_dir = ["worker.js", "rollcall.yaml"]
 `
-}
-
-function monitorNote(topology: string): string {
-  const path = `/v1/topologies/${encodeURIComponent(topology)}/health?strict&members=N`
-  return `To notice dead nodes, point an uptime monitor at ${path}, for N nodes: ${ALERT_GUIDE}.`
 }

@@ -1,5 +1,5 @@
-// Recognizes the directories that `rollcall init worker` and `rollcall init lambda` have written, in any version, and
-// finds their config. A Worker's project from before 0.5.0 has it in wrangler's config, as the variable ROLLCALL_CONFIG.
+// Recognizes the directories that `rollcall init worker`, `init lambda` and `init serve` have written, in any version,
+// and finds their config. A Worker's project from before 0.5.0 has it in wrangler's config, as ROLLCALL_CONFIG.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { fieldsOf } from '../../agent/config/yaml.ts'
@@ -7,8 +7,11 @@ import { RollcallError } from '../../core/common/error.ts'
 import { parseJson } from '../../core/common/json.ts'
 import { decodeText } from '../../runtime/decode.ts'
 
-/** Where a discovery function runs. */
-export type FunctionHost = 'lambda' | 'worker'
+/** Where `init` can deploy a discovery function. */
+export const FUNCTION_HOSTS = ['worker', 'lambda', 'serve'] as const
+
+/** One of {@link FUNCTION_HOSTS}. */
+export type FunctionHost = (typeof FUNCTION_HOSTS)[number]
 
 /** A directory that deploys to one host. */
 export interface FunctionProject {
@@ -21,13 +24,29 @@ export const WRANGLER_FILE = 'wrangler.toml'
 /** The files to which users convert them, in wrangler's order of preference. */
 export const WRANGLER_FILES: readonly string[] = ['wrangler.json', 'wrangler.jsonc', WRANGLER_FILE]
 
+/** The command that deploys a project of `init lambda`. */
+export const CDK_DEPLOY = 'npx cdk deploy'
+/** The field in which the package.json of `init serve` has the deployment's name. It tells that from a user's own. */
+export const DEPLOYMENT_FIELD = 'rollcallDeployment'
+
 const CONFIG_FILE = 'rollcall.yaml'
 
 /** The project in this directory, if it is one. */
 export function projectIn(directory: string): FunctionProject | undefined {
   const has = (...files: string[]) => files.every((file) => existsSync(join(directory, file)))
   if (has(wranglerFileIn(directory), 'worker.js', 'check.js')) return { directory, host: 'worker' }
-  return has('cdk.json', 'stack.ts', 'bundle.ts') ? { directory, host: 'lambda' } : undefined
+  if (has('cdk.json', 'stack.ts', 'bundle.ts')) return { directory, host: 'lambda' }
+  return has(CONFIG_FILE) && namesDeployment(join(directory, 'package.json')) ? { directory, host: 'serve' } : undefined
+}
+
+/** Any config may lie beside a package.json that is missing or belongs to another user. */
+function namesDeployment(manifest: string): boolean {
+  try {
+    return readTextFile(manifest).includes(`"${DEPLOYMENT_FIELD}"`)
+  } catch (error) {
+    if (!(error instanceof RollcallError)) throw error
+    return false
+  }
 }
 
 /** The name of the file with the settings of the Worker in this directory. */
@@ -45,9 +64,10 @@ export function wranglerCommand(command: string, file = WRANGLER_FILE): string {
   return `npx wrangler ${command} --config ${file}`
 }
 
-/** The command that deploys a project, in its directory. */
-export function deployCommand({ directory, host }: FunctionProject): string {
-  return host === 'worker' ? wranglerCommand('deploy', wranglerFileIn(directory)) : 'npx cdk deploy'
+/** The command that deploys a project, in its directory. Undefined for a server, which the user has to restart. */
+export function deployCommand({ directory, host }: FunctionProject): string | undefined {
+  if (host === 'serve') return undefined
+  return host === 'worker' ? wranglerCommand('deploy', wranglerFileIn(directory)) : CDK_DEPLOY
 }
 
 /** The projects in the subdirectories of the current directory, without those that were renamed to end in `.old`. */
@@ -70,6 +90,7 @@ function namesHere(): string[] {
 
 /** The file with the config that a project deploys. Throws `config` if its settings cannot be read. */
 export async function deployedConfigFile({ directory, host }: FunctionProject): Promise<string> {
+  if (host === 'serve') return join(directory, CONFIG_FILE)
   if (host === 'lambda') {
     const { config } = readCdkContext(directory)
     return join(directory, typeof config === 'string' ? config : CONFIG_FILE)

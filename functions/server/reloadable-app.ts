@@ -39,12 +39,6 @@ const BINDINGS = { shortcuts: { enforcesLength: true, compile: compileOnce } }
 export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }: ServerParts): ReloadableApp {
   const chooseStores = createStoreChooser({ sqlite, log })
   const state = createKeptState(log)
-  const supported = {
-    // These only name the kinds. Each source gets loaders with a signal of its own.
-    loaders: serverLoaders(AbortSignal.abort()),
-    stores: { ...stores, sqlite: sqlite.open },
-    transports,
-  }
   let current = build(first)
 
   function build(config: FunctionConfig): { app: ReturnType<typeof buildApp>; polls: AbortController } {
@@ -53,12 +47,13 @@ export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }
       const message = `Cannot serve on ${host} without auth in the config. Add a token (rollcall token creates one), or set auth: none.`
       throw new RollcallError('auth_not_configured', message)
     }
-    // A dry run finds what this host cannot serve, before the state changes. An app opens nothing until it is called.
-    buildApp({ ...supported, topologies: config.topologies, log: createConsoleLog('silent') })
+    // Before the state changes.
+    requireServable(config)
     const topologies = chooseStores(config.topologies)
     const polls = new AbortController()
     const app = buildApp({
-      ...supported,
+      ...supportedKinds(),
+      stores: { ...stores, sqlite: sqlite.open },
       kept: state.switchTo(topologies),
       topologies,
       auth: config.auth ?? 'none',
@@ -86,6 +81,16 @@ export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }
       state.close()
     },
   }
+}
+
+/** Throws `config` for a source or a store that a server lacks. An app opens nothing until it is called. */
+export function requireServable({ topologies }: FunctionConfig): void {
+  buildApp({ ...supportedKinds(), stores, topologies, log: createConsoleLog('silent') })
+}
+
+/** These loaders only name the kinds. Each source gets loaders with a signal of its own. */
+function supportedKinds() {
+  return { loaders: serverLoaders(AbortSignal.abort()), transports }
 }
 
 /**

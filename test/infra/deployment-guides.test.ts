@@ -22,7 +22,7 @@ const UNIT = 'infra/systemd/function.service'
 const DEPLOYMENTS = [
   ['docs/guides/function-deploy.md', 'Cloudflare Workers'],
   ['docs/guides/function-deploy.md', 'AWS Lambda'],
-  ['docs/guides/function-deploy.md', 'systemd'],
+  ['docs/guides/self-hosting.md', 'systemd'],
   ['infra/README.md', 'Lambda from a clone'],
   ['infra/README.md', 'Worker from a clone'],
   ['infra/README.md', 'Docker'],
@@ -62,7 +62,7 @@ describe('the deployment guides', () => {
   })
 
   test('keep the leases in the StateDirectory of the systemd unit', () => {
-    const text = section('docs/guides/function-deploy.md', 'systemd')
+    const text = section('docs/guides/self-hosting.md', 'systemd')
     const directory = /^StateDirectory=(.+)$/m.exec(read(UNIT))?.[1]
     assert.ok(text.includes(`file: /var/lib/${directory}/`))
   })

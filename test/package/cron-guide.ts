@@ -56,9 +56,9 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     await writeFile(join(cwd, 'rollcall.yaml'), blocks(page, 'yaml')[0].replace(PLACEHOLDER, sha256))
     const deployGuide = await readFile(join(root, 'docs/guides/function-deploy.md'), 'utf8')
     const commands = blocks(deployGuide, 'sh').find((text) => text.includes('init worker'))
-    const [check] = /^node_modules\/\.bin\/rollcall status .*/m.exec(commands)
+    const [check] = blocks(await readFile(join(root, 'docs/guides/operations.md'), 'utf8'), 'sh')
     const local = commands
-      .replace(/^(npx wrangler|node_modules\/\.bin\/rollcall status) .*/gm, '')
+      .replace(/^npx wrangler .*/gm, '')
       .replace('npm install', 'true')
       .replace(/^npx --yes --package \S+ rollcall/m, rollcall)
     await run(['sh', '-ec', local], { cwd, bin })

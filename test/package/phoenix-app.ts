@@ -111,6 +111,7 @@ async function openHost(t: TestContext, cluster: TestCluster, number: number) {
   return {
     node: `shop@${host.address}`,
     address: host.address,
+    enter: host.enter,
     stop,
     /** Runs a script in the directory of the running release, with its variables. */
     exec: (script: string) => shell(script, current.root, current.prefix),

@@ -20,6 +20,7 @@ import { isOlder, versionIn } from './versions.ts'
 
 /** One step for each edit that the project needs. Throws `config` if one of its files cannot be read. */
 export async function manualEdits({ directory, host }: FunctionProject, isScheduled: boolean): Promise<Step[]> {
+  if (host === 'serve') return []
   if (host === 'worker') return [packageEdits(directory, WORKER_PACKAGES), ...(await workerEdits(directory))]
   const stack = isScheduled ? TEMPLATES.scheduledStack : TEMPLATES.functionStack
   return [

@@ -1,6 +1,6 @@
-// `init worker --upgrade` and `init lambda --upgrade`: puts the running version into a function's project. It replaces
-// only what nobody edits: the tarball, its line in package.json, and the copy of the Erlang client. The environments of
-// an app share that client, so in the app's directory it upgrades them all. Each is deployed on its own.
+// `init --upgrade`: puts the running version into a function's project. It replaces only what nobody edits: the
+// tarball, its line in package.json, and the copy of the Erlang client. The environments of an app share that client,
+// so in the app's directory it upgrades them all. Each is deployed on its own.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fieldsOf } from '../../../agent/config/yaml.ts'
@@ -186,9 +186,9 @@ function describeUpgrade({ directory, dependency, client }: InstalledProject, ta
   return `${name} now has ${tarball} instead of ${dependency.replace(/^file:/, '')}${withClient}.`
 }
 
-/** The config is not replaced, so one that cannot be read does not stop the upgrade. */
+/** The config is not replaced, so one that cannot be read does not stop the upgrade. A server logs its own warnings. */
 async function configWarnings(project: InstalledProject): Promise<string[]> {
-  if (project.isScheduled) return []
+  if (project.isScheduled || project.host === 'serve') return []
   try {
     const file = await deployedConfigFile(project)
     const raw = await readCommandConfig(file)
@@ -201,11 +201,15 @@ async function configWarnings(project: InstalledProject): Promise<string[]> {
 
 /** Production's directory sorts first, and is deployed last. */
 function deployStep(projects: readonly InstalledProject[]): Step {
-  const commands = projects.toReversed().map(({ directory, host }) => {
-    const deploy = `npm install && ${deployCommand({ directory, host })}`
-    return directory === '.' ? deploy : `(cd ${shellWord(directory)} && ${deploy})`
+  const commands = projects.toReversed().map((project) => {
+    const deploy = ['npm install', deployCommand(project) ?? []].flat().join(' && ')
+    return project.directory === '.' ? deploy : `(cd ${shellWord(project.directory)} && ${deploy})`
   })
-  return section('Deploy, with the same options as before:', commands)
+  if (projects[0]?.host !== 'serve') return section('Deploy, with the same options as before:', commands)
+  return [
+    ...section("Deploy, on the function's machine:", commands),
+    'Then restart the function. For systemd, see docs/guides/self-hosting.md#systemd.',
+  ]
 }
 
 function clientStep({ directory, client }: InstalledProject, tarball: string): Step {

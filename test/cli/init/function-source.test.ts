@@ -50,7 +50,7 @@ describe('init with --source', () => {
   })
 
   it('takes registry without options, and gives a config with a registry the private ranges', async (t) => {
-    for (const host of ['lambda', 'worker']) {
+    for (const host of ['lambda', 'worker', 'serve']) {
       for (const sources of [['registry'], ['- registry'], ['registry:'], [DNS, 'registry: { ttl: 1m }']]) {
         const { config, files, output } = await init(t, MIX, { host, sources })
         assert.ok(config.topologies.web.sources.at(-1).registry.store)
@@ -172,6 +172,58 @@ describe('init without --source', () => {
   })
 })
 
+it('the steps for a new Mix project fit 45 lines', async (t) => {
+  for (const host of ['worker', 'lambda', 'serve']) {
+    const context = {
+      directory: await directoryWith(t, MIX),
+      file: 'rollcall.yaml',
+      env: {},
+      pack: async () => ARCHIVE,
+    }
+    const { notes } = await generateFunctionFiles(host, context)
+    // Two lines come before them, and one more on an older Node.js.
+    assert.ok(notes.length + 3 <= 45, notes.join('\n'))
+  }
+})
+
+describe('init serve', () => {
+  const serve = (t, project, options = {}) => init(t, { ...MIX, ...project }, { host: 'serve', ...options })
+
+  it("takes a server's sources without the limits of the serverless hosts, and asks for their secrets", async (t) => {
+    const { output, files } = await serve(
+      t,
+      {},
+      { sources: [DNS, 'postgres: { url: "postgres://a:hunter2@db/shop" }'] },
+    )
+    assert.doesNotMatch(output + Object.values(files).join(), /hunter2|on this host|Warnings/i)
+    assert.match(linesBelow(output, 'Deploy').join(), /npm install,export \w+=\.\.\.,npm start$/)
+  })
+
+  it('refuses a config with which the server could not start', async (t) => {
+    for (const [source, message] of [
+      ['dns: { query: a.test }', /basename/],
+      ['registry: { store: durable-object }', /durable-object/],
+      ['exec: { command: [ls] }', /exec/],
+    ]) {
+      const project = { 'rollcall.yaml': `topologies: { web: { sources: [{ ${source} }] } }` }
+      await assert.rejects(serve(t, project), { code: 'config', message })
+    }
+  })
+
+  it('stays on the loopback interface if callers need no token', async (t) => {
+    const { files } = await serve(t, { 'rollcall.yaml': `${REGISTRY['rollcall.yaml']}auth: none` })
+    assert.doesNotMatch(JSON.parse(files['rollcall-serve/package.json']).scripts.start, /--host/)
+  })
+
+  it("offers a project's DNS strategy, but not one whose nodes announce themselves", async (t) => {
+    const dns = projectWith('Cluster.Strategy.DNSPoll', 'query: "shop.prod", node_basename: "a"')
+    const { sources } = await init(t, dns, suggestedIn((await serve(t, dns)).output))
+    assert.deepEqual(sources, [{ dns: { query: 'shop.prod', basename: 'a' } }])
+    const { output } = await serve(t, projectWith('LibclusterPostgres.Strategy', 'hostname: "db", database: "a"'))
+    assert.match(output, /Postgres.*The registry replaces it/)
+  })
+})
+
 describe("the client's lines", () => {
   const LANGUAGES = [
     [MIX, /\{:rollcall, path: "rollcall-lambda\/client"\}/],
@@ -224,7 +276,7 @@ describe("the client's lines", () => {
 describe('init beside a package.json', () => {
   const SERVICE = { ...REGISTRY, 'package.json': '{ "name": "shop" }' }
 
-  for (const host of ['worker', 'lambda']) {
+  for (const host of ['worker', 'lambda', 'serve']) {
     it(`prints the lines of the JavaScript guide, and writes the same files, for ${host}`, async (t) => {
       const { output, files } = await init(t, SERVICE, { host })
       const [guide] = blocks(await readDocument('docs/guides/javascript.md'), 'js')

@@ -46,7 +46,9 @@ async function upgrade(host, options = {}): Promise<string> {
   return (await upgradeProjects(host, { pack: async () => NEW, ...options })).join('\n')
 }
 
-for (const host of ['worker', 'lambda']) {
+const NAMED_IN = { worker: 'wrangler.toml', lambda: 'cdk.json', serve: 'package.json' }
+
+for (const [host, namedIn] of Object.entries(NAMED_IN)) {
   const [main, staging] = [`rollcall-${host}`, `rollcall-${host}-staging`]
 
   describe(`init ${host} again`, () => {
@@ -119,7 +121,7 @@ for (const host of ['worker', 'lambda']) {
     it('does not advise a new project in place of one that it cannot recognize', async (t) => {
       await enterApp(t)
       await init(host)
-      rmSync(`${main}/${host === 'worker' ? 'worker.js' : 'cdk.json'}`)
+      rmSync(`${main}/${host === 'serve' ? 'rollcall.yaml' : namedIn}`)
       await assert.rejects(init(host), /^(?!.*Rename).*restore them, and pass --upgrade to keep its tokens/)
       await assert.rejects(upgrade(host), /^(?!.*without --upgrade).*No project/)
     })
@@ -145,7 +147,7 @@ for (const host of ['worker', 'lambda']) {
       assert.doesNotMatch(await init(host, { flag: 'shop-staging' }), /mix\.exs|client/)
       assert.deepEqual(configIn(staging).topologies, configIn(`rollcall-${host}`).topologies)
       assert.doesNotMatch(read(`${staging}/rollcall.yaml`), /(a1){32}/)
-      assert.match(read(`${staging}/${host === 'worker' ? 'wrangler.toml' : 'cdk.json'}`), /"shop-staging-rollcall"/)
+      assert.match(read(`${staging}/${namedIn}`), /"shop-staging-rollcall"/)
       assert.deepEqual(globSync(`${staging}/client`), [])
       assert.partialDeepStrictEqual(snapshot(), before)
       await assert.rejects(init(host, { flag: 'shop-staging' }), new RegExp(`${staging} already exists`))
@@ -260,6 +262,23 @@ it('a write that fails after others restores what they have replaced', async (t)
   const entries = ['client/src/new', 'mix.exs', 'new/file', 'taken'].map((path) => [path, 'new'])
   assert.throws(() => writeFiles(entries, ['client', 'mix.exs']), /Cannot write taken \(EEXIST\)/)
   assert.deepEqual(snapshot(), before)
+})
+
+for (const store of ['store: postgres, url: "postgres://db/live"', 'file: /data/live.db']) {
+  it(`a server's staging does not share production's ${store}`, async (t) => {
+    await enterApp(t)
+    await init('serve', { sources: [`registry: { ${store}, ttl: 1m }`] })
+    await init('serve', { flag: 'shop-staging' })
+    const [{ registry }] = configIn('rollcall-serve-staging').topologies.web.sources
+    assert.deepEqual(registry, { store: 'sqlite', file: '${STATE_DIRECTORY:-.}/rollcall.db', ttl: '1m' })
+  })
+}
+
+it("a package.json of the user's own that runs rollcall serve is not a project to upgrade", async (t) => {
+  const config = 'topologies: { web: { sources: [{ registry: {} }] } }'
+  await enterApp(t, { 'package.json': '{ "scripts": { "start": "rollcall serve" } }', 'rollcall.yaml': config })
+  await assert.rejects(upgrade('serve'), /No project/)
+  assert.match(await init('serve'), /The config comes from rollcall\.yaml/)
 })
 
 it("a stack's staging gets a table of its own, and a controller beside a renamed function stays scheduled", async (t) => {

@@ -233,12 +233,17 @@ describe('under real systemd', { skip: missingGuest() || missingPrograms('erl') 
       await cluster.waitFor('the members', async () => (await members()).includes('app@10.0.0.5'))
     }
 
+    /** The guest already has the package, and cannot reach a registry. */
+    async function install(directory: string): Promise<void> {
+      const [_package, ...commands] = (await blockOf('docs/guides/self-hosting', 'function.service')).trim().split('\n')
+      check = commands.pop() ?? ''
+      await guest.run([`cd ${directory}`, ...commands].join('\n'))
+    }
+
     it('serves the members', async () => {
       await guest.run(`systemctl stop app rollcall; rm -r /etc/rollcall ${UNITS}/app.service.d`)
       await guest.write('rollcall.yaml', await configWith('first'))
-      const commands = (await blockOf('docs/guides/function-deploy', 'function.service')).trim().split('\n')
-      check = commands.pop() ?? ''
-      await guest.run(commands.join('\n'))
+      await install('.')
       await untilServed('first')
     })
 
@@ -258,6 +263,17 @@ describe('under real systemd', { skip: missingGuest() || missingPrograms('erl') 
       await guest.write(ENVIRONMENT, 'BIND=0.0.0.0\nPORT=9000\n', '600')
       await crash('rollcall')
       await untilServed('second', check.replace('127.0.0.1:8787', 'guest:9000'))
+    })
+
+    it('keeps the leases across a crash, with the config from init serve', async () => {
+      const printed = await guest.run(`rm rollcall.yaml ${ENVIRONMENT}; rollcall init serve --app shop`)
+      const [, token] = /ROLLCALL_TOKEN=(\S+)/.exec(printed)
+      // The emulated machine can take longer to restart than a default lease lasts.
+      await guest.run("sed -i 's/^\\( *\\)store:/\\1ttl: 1h\\n&/' rollcall-serve/rollcall.yaml")
+      await install('rollcall-serve')
+      await untilServed(token, `${check}/app@10.0.0.5 -X PUT -H 'Content-Type: application/json' -d '{"id":"1"}'`)
+      await crash('rollcall')
+      await untilServed(token)
     })
   })
 })
