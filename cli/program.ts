@@ -11,18 +11,20 @@ import { findLocalConfig } from '../agent/config/find.ts'
 import { LEVEL_NAMES } from '../agent/run/log.ts'
 import { VERSION } from '../runtime/version.ts'
 
+const DESCRIPTION = `Node discovery for Elixir, Erlang, Gleam and JavaScript clusters.
+
+The recommended setup is a discovery function, with its client in your app.
+Run one of these in your app's directory, and take the steps that it prints:
+  rollcall init worker   on Cloudflare Workers
+  rollcall init lambda   on AWS Lambda
+  rollcall init serve    on your own server, without a cloud account`
+
 const EXAMPLES = `
 Examples:
-  rollcall init                      write rollcall.yaml for this project
-  rollcall plan                      dry run: show what would be connected or disconnected, and why
-  rollcall agent                     run a controller that connects all nodes (or a sidecar for one)
-  rollcall status                    show the state of the running agent
   rollcall status --url URL          ask a discovery function whether the cluster is connected
-  rollcall doctor                    find out why a node is not connected
   rollcall look web --json           list the nodes that each source of the topology "web" returns
+  rollcall init                      write a controller's config, from libcluster's if there is one
   rollcall once --state state.json   run one round, for cron
-  rollcall serve                     run the discovery function on 127.0.0.1:8787
-  rollcall init worker               write a project for wrangler deploy (init lambda: for cdk deploy)
 
 Exit codes:
   0    success
@@ -94,7 +96,7 @@ export async function main(args: readonly string[]): Promise<number> {
 
 function createProgram(exit: (code: number) => void): Command {
   const program = new Command('rollcall')
-    .description('Node discovery for Erlang and Elixir clusters: finds the nodes and keeps them connected.')
+    .description(DESCRIPTION)
     .version(VERSION, '--version', 'print the version')
     .option(
       '--config <file>',
@@ -125,6 +127,7 @@ function createProgram(exit: (code: number) => void): Command {
   const json = ['--json', 'print the result as JSON'] as const
   const state = ['--state <file>', 'the file that keeps the state between runs'] as const
 
+  program.commandsGroup('For every setup:')
   command('init', 'write a config for the project in this directory, and print the next steps')
     .addArgument(
       new Argument('[place]', 'where the nodes or the discovery function run (default: detected)').choices(PLATFORMS),
@@ -135,12 +138,53 @@ function createProgram(exit: (code: number) => void): Command {
       "for a function: a source as in the config, such as registry or 'ec2: { tags: { app: shop } }'; repeatable",
       (text, earlier: readonly string[] | undefined) => [...(earlier ?? []), text],
     )
-    .option(
-      '--upgrade',
-      'for a function: put this version into the project, and keep its name, config and tokens',
+    .option('--upgrade', 'for a function: put this version into the project, and keep its name, config and tokens')
+  command('status', 'print the state of the running agent, or the health of a discovery function')
+    .addOption(
+      new Option(
+        '--url <url>',
+        'ask this discovery function, with the token in ROLLCALL_TOKEN (default without an agent: ROLLCALL_URL)',
+      ).conflicts('mesh'),
     )
+    .option('--mesh', 'print the missing connections between all nodes')
+    .option(...json)
+  command('doctor', 'check the config, the agent, the sources and the nodes; changes nothing')
+    .option(
+      '--url <url>',
+      'also check this discovery function, as status does (default without an agent: ROLLCALL_URL)',
+    )
+    .option(...json)
+
+  program.commandsGroup('For a discovery function:')
+  command('serve', 'run the discovery function, which serves the node list over HTTP')
+    .option('--port <port>', 'the port to listen on', '8787')
+    .option('--host <address>', 'the address to listen on', '127.0.0.1')
+  command('token', 'generate a token for the discovery function, and print its auth entry')
+    .option('--name <name>', 'the name of the token', 'agents')
+    .option('--topology <names>', 'the topologies that it can access, comma-separated (default: all)', (text) =>
+      list(text) === '*' ? undefined : list(text),
+    )
+    .option('--verbs <verbs>', 'its scopes, comma-separated: read, plan, register (default: read,plan)', list)
+    .option('--nodes <pattern>', 'the node names that it can register, such as app@* (default: all)')
+    .option(...json)
+
+  program.commandsGroup('For apps without the client, which need an agent or a cron job:')
   command('agent', 'keep the nodes connected, as a controller or as a sidecar, until SIGTERM')
   command('once', 'run one round: query the sources, then connect and disconnect nodes').option(...state)
+  command('leave', 'disconnect this node gracefully before it stops')
+
+  program.commandsGroup('For a running agent:')
+  command('events', 'stream the events of the running agent until Ctrl-C').option(
+    '--json',
+    'print each event as one line of JSON',
+  )
+  command('discover', 'make the running agent query its sources now, and dial the nodes that are due').option(...json)
+  command('pause', 'stop the running agent from connecting or disconnecting nodes')
+  command('resume', 'resume a paused agent')
+  command('reload', 'make the running agent read its config again, without closing a connection')
+  command('remove', 'make the running controller disconnect a delisted node now').argument('<node>')
+
+  program.commandsGroup('For writing a config:')
   command('look', 'query each source once, and print the nodes that it lists')
     .argument('[topology]')
     .option('--for <duration>', 'how long to listen to a passive source, such as gossip', '6s')
@@ -154,47 +198,14 @@ function createProgram(exit: (code: number) => void): Command {
     )
     .option(...state)
     .option(...json)
-  command('doctor', 'check the config, the agent, the sources and the nodes; changes nothing')
-    .option(
-      '--url <url>',
-      'also check this discovery function, as status does (default without an agent: ROLLCALL_URL)',
-    )
-    .option(...json)
-  command('status', 'print the state of the running agent, or the health of a discovery function')
-    .addOption(
-      new Option(
-        '--url <url>',
-        'ask this discovery function, with the token in ROLLCALL_TOKEN (default without an agent: ROLLCALL_URL)',
-      ).conflicts('mesh'),
-    )
-    .option('--mesh', 'print the missing connections between all nodes')
-    .option(...json)
-  command('events', 'stream the events of the running agent until Ctrl-C').option(
-    '--json',
-    'print each event as one line of JSON',
-  )
-  command('leave', 'disconnect this node gracefully before it stops')
-  command('discover', 'make the running agent query its sources now, and dial the nodes that are due').option(...json)
-  command('pause', 'stop the running agent from connecting or disconnecting nodes')
-  command('resume', 'resume a paused agent')
-  command('reload', 'make the running agent read its config again, without closing a connection')
-  command('remove', 'make the running controller disconnect a delisted node now').argument('<node>')
-  command('serve', 'run the discovery function, which serves the node list over HTTP')
-    .option('--port <port>', 'the port to listen on', '8787')
-    .option('--host <address>', 'the address to listen on', '127.0.0.1')
   command('config', 'print the resolved config, with defaults and without secrets').option(
     '--json',
     'print the value of ROLLCALL_CONFIG for a discovery function',
   )
   command('schema', 'print the JSON Schema of the config')
-  command('token', 'generate a token for the discovery function, and print its auth entry')
-    .option('--name <name>', 'the name of the token', 'agents')
-    .option('--topology <names>', 'the topologies that it can access, comma-separated (default: all)', (text) =>
-      list(text) === '*' ? undefined : list(text),
-    )
-    .option('--verbs <verbs>', 'its scopes, comma-separated: read, plan, register (default: read,plan)', list)
-    .option('--nodes <pattern>', 'the node names that it can register, such as app@* (default: all)')
-    .option(...json)
+
+  program.commandsGroup('For the shell:')
   command('completion', 'print a shell completion script').addArgument(new Argument('<shell>').choices(SHELLS))
+  program.helpCommand(true)
   return program
 }

@@ -96,3 +96,12 @@ it('Ctrl-C while init reads the project ends it, and nothing is written', async 
   assert.equal(code, 130)
   assert.deepEqual(await readdir(cwd), ['config'])
 })
+
+it('serve without a config advises the init that writes one, and --help starts with the setups', async (t) => {
+  const cwd = await directoryWith(t)
+  const [serve, help] = await Promise.all([runCli(['serve'], { cwd }), runCli(['--help'], { cwd })])
+  assert.deepEqual([serve.code, /Run (.*) to write one/.exec(serve.stderr)?.[1]], [2, 'rollcall init serve'])
+  const [start] = help.stdout.split('Options:')
+  assert.deepEqual(start.match(/init \w+/g), ['init worker', 'init lambda', 'init serve'])
+  assert.doesNotMatch(help.stdout, /^Commands:/m)
+})
