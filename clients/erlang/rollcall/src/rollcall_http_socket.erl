@@ -62,6 +62,9 @@ server_name(Host) ->
 
 verify(_, {bad_cert, _} = Reason, _) ->
     {fail, Reason};
+%% OTP refuses a critical subjectAltName that has only addresses. The last clause checks its content.
+verify(_, {extension, {'Extension', {2, 5, 29, 17}, _, _}}, Names) ->
+    {valid, Names};
 verify(_, {extension, _}, Names) ->
     {unknown, Names};
 verify(_, valid, Names) ->

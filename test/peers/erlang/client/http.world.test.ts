@@ -176,6 +176,8 @@ for (const otp of releases) {
       const peer = await bootAlone(t, otp)
       for (const [names, host, expected] of [
         ['IP:10.0.0.5', '10.0.0.5', /"name false"/],
+        // As Caddy issues it.
+        ['critical,IP:10.0.0.5', '10.0.0.5', /"name false"/],
         ['IP:fd00::5', '[fd00::5]', /"name false"/],
         ['DNS:10.0.0.5', '10.0.0.5', /"name false"/],
         ['DNS:function.test', 'function.test.', /"name function\.test"/],
