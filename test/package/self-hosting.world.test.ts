@@ -37,7 +37,7 @@ async function initServer(t: TestContext, app: string, host) {
   /** Returns a function that stops it as a process manager does: with a signal to npm alone. */
   async function start(flags: readonly string[] = []): Promise<() => Promise<void>> {
     const from = log.length
-    const child = spawn('env', [...host.enter, ...command.split(' '), ...flags], { cwd })
+    const child = spawn('env', [...host.enter, ...command.split(' '), ...flags], { cwd, detached: true })
     // The server has these pipes too, so they close only when it has ended.
     const closed = once(child, 'close')
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (log += chunk))
@@ -45,7 +45,8 @@ async function initServer(t: TestContext, app: string, host) {
       child.kill('SIGTERM')
       await soon('the server to end with npm', closed)
     }
-    t.after(stop)
+    // The whole process group, in case the server has outlived npm.
+    t.after(() => child.stdout.closed || process.kill(-Number(child.pid), 'SIGKILL'))
     await until('the server to listen', () => log.includes('listens on', from), { hint: () => log })
     return stop
   }

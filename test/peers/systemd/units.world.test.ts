@@ -271,7 +271,10 @@ describe('under real systemd', { skip: missingGuest() || missingPrograms('erl') 
       // The emulated machine can take longer to restart than a default lease lasts.
       await guest.run("sed -i 's/^\\( *\\)store:/\\1ttl: 1h\\n&/' rollcall-serve/rollcall.yaml")
       await install('rollcall-serve')
-      await untilServed(token, `${check}/app@10.0.0.5 -X PUT -H 'Content-Type: application/json' -d '{"id":"1"}'`)
+      await untilServed(
+        token,
+        `${check}/app@10.0.0.5 -X PUT -H 'Content-Type: application/json' -d '{"id":"1"}'; ${check}`,
+      )
       await crash('rollcall')
       await untilServed(token)
     })
