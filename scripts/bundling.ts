@@ -7,6 +7,7 @@ import { RULES } from '../cli/config/schema-rules.ts'
 import { SOURCES } from '../cli/config/sources.ts'
 import { MANIFESTS } from '../cli/init/manifests.ts'
 import { TEMPLATES } from '../cli/init/templates.ts'
+import { NAMING_SCRIPT } from '../cli/shared/naming-script.ts'
 import { nodeModules } from '../infra/aws/node-modules.ts'
 
 export { assertRunnableBundle, shareChunk } from '../infra/aws/node-modules.ts'
@@ -22,6 +23,9 @@ const manifests: Plugin = {
   setup(bundler) {
     bundler.onLoad({ filter: /[/\\]cli[/\\]init[/\\]manifests\.ts$/ }, () => ({
       contents: `export const MANIFESTS = ${JSON.stringify(MANIFESTS)}`,
+    }))
+    bundler.onLoad({ filter: /[/\\]cli[/\\]shared[/\\]naming-script\.ts$/ }, () => ({
+      contents: `export const NAMING_SCRIPT = ${JSON.stringify(NAMING_SCRIPT)}`,
     }))
     // Compression shrinks the templates to a third, and keeps tools from mistaking their imports for the bundle's own.
     bundler.onLoad({ filter: /[/\\]cli[/\\]init[/\\]templates\.ts$/ }, () => ({

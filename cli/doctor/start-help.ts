@@ -6,7 +6,7 @@ import { basenameOf, hostOf, isLoopback, type NodeName } from '../../core/model/
 import { EPMD_PORT } from '../../beam/epmd/client.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import { epmdOf } from '../../agent/distributions/erlang/diagnosis.ts'
-import { TEMPLATES } from '../init/templates.ts'
+import { NAMING_SCRIPT } from '../shared/naming-script.ts'
 import { shellWord } from '../shared/shell-word.ts'
 
 /** How to start a node so that the others can connect to it. */
@@ -23,7 +23,7 @@ export interface StartHelp {
 
 // The cookie is a secret, so the help never shows it.
 const COOKIE = '"$RELEASE_COOKIE"'
-const SCRIPT = TEMPLATES.namingScript.trimEnd()
+const SCRIPT = NAMING_SCRIPT.trimEnd()
 // Programs get the whole script, so that their lines need no other file. People get these lines instead.
 const EMBEDDED_SCRIPT = `# Copy clients/erlang/rollcall/priv/node-name.sh from the rollcall package to rel/.
 <%= File.read!("rel/node-name.sh") %>`

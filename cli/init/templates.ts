@@ -9,7 +9,6 @@ const ENTRIES: Readonly<Record<string, string>> = {
 }
 const ROOT = new URL('../../', import.meta.url)
 const CLIENT = 'clients/erlang/rollcall'
-const NAMING_SCRIPT = 'priv/node-name.sh'
 const CLIENT_README = 'clients/erlang/README.md'
 
 const WORKER = `import { createWorker } from 'rollcall/functions/worker'
@@ -69,14 +68,8 @@ function stackFrom(app: string): Record<string, string> {
 /** The Erlang client as a package for Mix, rebar3 and Gleam. */
 function clientFiles(): Record<string, string> {
   const sources = readdirSync(new URL(`${CLIENT}/src/`, ROOT)).filter((name) => /\.(erl|app\.src)$/.test(name))
-  const paths = [
-    'LICENSE',
-    'mix.exs',
-    'rebar.config',
-    'gleam.toml',
-    NAMING_SCRIPT,
-    ...sources.map((name) => `src/${name}`),
-  ]
+  const others = ['LICENSE', 'mix.exs', 'rebar.config', 'gleam.toml', 'priv/node-name.sh']
+  const paths = [...others, ...sources.map((name) => `src/${name}`)]
   return Object.fromEntries(paths.map((path) => [path, read(`${CLIENT}/${path}`)]))
 }
 
@@ -95,7 +88,6 @@ export const TEMPLATES = {
   functionStack: stackFrom('function-app.ts'),
   scheduledStack: stackFrom('app.ts'),
   client: clientFiles(),
-  namingScript: read(`${CLIENT}/${NAMING_SCRIPT}`),
   gleamModule: gleamModule(),
   stackPackages: {
     ...Object.fromEntries(bundled),

@@ -11,7 +11,6 @@ import { ARCHIVE } from './projects.ts'
 const REGISTRY = 'topologies: { web: { sources: [{ registry: { store: durable-object } }] } }'
 
 export const CLIENT = join(import.meta.dirname, '../../../clients/erlang/rollcall')
-export const NAMING_SCRIPT = readFileSync(join(CLIENT, 'priv/node-name.sh'), 'utf8')
 /** What 0.5.0 printed for rel/env.sh.eex. */
 export const LINES_OF_0_5 = readFileSync(join(import.meta.dirname, 'env-0.5.0.sh.eex'), 'utf8')
 

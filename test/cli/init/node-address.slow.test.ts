@@ -2,10 +2,11 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { describe, it, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
+import { NAMING_SCRIPT } from '../../../cli/shared/naming-script.ts'
 import { missingNamespaces } from '../../support/namespaces.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { directoryWith } from '../set-up.ts'
-import { CLIENT, NAMING_SCRIPT, namingScript, pathWith, withHostname, withInterfaces, workerNotes } from './machines.ts'
+import { CLIENT, namingScript, pathWith, withHostname, withInterfaces, workerNotes } from './machines.ts'
 import { GLEAM, REBAR } from './projects.ts'
 
 interface Machine {

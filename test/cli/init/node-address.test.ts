@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { NAMING_SCRIPT } from '../../../cli/shared/naming-script.ts'
 import { blocks, readDocument } from '../../support/documents.ts'
-import { LINES_OF_0_5, NAMING_SCRIPT, namingScript, workerNotes } from './machines.ts'
+import { LINES_OF_0_5, namingScript, workerNotes } from './machines.ts'
 import { deployment, init, PHOENIX, REBAR } from './projects.ts'
 
 const ENV = 'rel/env.sh.eex'
