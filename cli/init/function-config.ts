@@ -35,7 +35,10 @@ export function withPrivateHosts(given: RawConfig): RawConfig {
   return raw
 }
 
-/** Gives each topology without `hosts` those that it has in the deployed config, if any. An only topology may be renamed. */
+/**
+ * Gives each topology without `hosts` those that it has in the deployed config, if any. If both configs have only one
+ * topology, its name may differ.
+ */
 export function withHostsOf(deployed: RawConfig, given: RawConfig): RawConfig {
   const raw = structuredClone(given)
   const before = topologiesOf(deployed)

@@ -1,5 +1,5 @@
-// What `rollcall init worker`, `init lambda` and `init serve` share: a self-contained npm project that installs rollcall
-// from a tarball.
+// What `rollcall init worker`, `init lambda` and `init serve` share: a self-contained npm project that installs
+// rollcall from a tarball.
 import { formatPath } from '../../core/schema/errors.ts'
 import { withSecretVariables } from '../config/literal-secrets.ts'
 import type { RawConfig } from '../deploy/function-config.ts'

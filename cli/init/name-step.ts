@@ -1,5 +1,5 @@
 // The step that names the nodes of a discovery function. A function cannot ask the nodes for their names, so these must
-// be the ones that its sources build or list. The client's priv/node-name.sh does the work, so an upgrade can change it.
+// be the ones that its sources build or list. The client's priv/node-name.sh does the work, so upgrades can mend it.
 import { isLoopback } from '../../core/model/node-name.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import type { Step } from '../shared/steps.ts'

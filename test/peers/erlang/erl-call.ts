@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import type { Peer } from './erlang.ts'
 
-/** Applies `Module Function [Arguments]` in a node on the loopback, and returns the result. Rejects if erl_call fails. */
+/** Applies `Module Function [Arguments]` in a node on the loopback, and returns the result, or rejects. */
 export async function erlCall(peer: Peer, call: string): Promise<string> {
   const [program, port, cookie] = await Promise.all(
     [

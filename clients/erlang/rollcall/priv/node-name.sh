@@ -1,5 +1,6 @@
 # Names a node after the address of its machine, unless RELEASE_NODE already has a name with an @. Source this file, or
-# embed it in rel/env.sh.eex. It exports RELEASE_NODE and RELEASE_DISTRIBUTION. See docs/guides/node-names.md in rollcall.
+# embed it in rel/env.sh.eex. It exports RELEASE_NODE and RELEASE_DISTRIBUTION.
+# See docs/guides/node-names.md in rollcall.
 #
 #   node_basename    the part before the @ (default: the name of the Mix release)
 #   node_proto_dist  the node's -proto_dist, if that is neither in the environment nor in a Mix release's vm.args

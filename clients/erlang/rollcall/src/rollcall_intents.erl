@@ -2,8 +2,8 @@
 %%
 %% The process registered as `rollcall_agent' sends `{says, Node, Intent, Pid}' to each node that connects, and to all nodes when the intent
 %% changes. The receiver of `leaves' acknowledges with `heard', and stops dialling that node. Agents use the same messages. Older clients and
-%% agents ignore them. A C node gets none: erl_call, with which a rebar3 release runs its commands, takes any message for
-%% its reply.
+%% agents ignore them. A C node gets none: erl_call, with which a rebar3 release runs its commands, takes any message
+%% for its reply.
 %%
 %% A notice ends when its node restarts. The new node may have no client, or get no plan, so its peers ask it for its
 %% creation, the number that differs at each start.
@@ -32,8 +32,8 @@ note_connected(Node) ->
     Others = [Other || Other <- rollcall_store:get(c_nodes, []), Other =/= Node, lists:member(Other, Hidden)],
     rollcall_store:put(c_nodes, [Node || lists:member(Node, Hidden), is_c_node(Node)] ++ Others).
 
-%% Only a C node lacks the flag for spawn requests, so this node refuses the request itself, at once. Another node runs a
-%% function without effect. The request would wait for a full send buffer, so it is made only on a new connection.
+%% Only a C node lacks the flag for spawn requests, so this node refuses the request itself, at once. Another node runs
+%% a function without effect. A full send buffer would block the request, so it is made only on a new connection.
 is_c_node(Node) ->
     Request = spawn_request(Node, erlang, is_alive, [], [{reply, error_only}]),
     receive
