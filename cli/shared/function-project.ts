@@ -26,7 +26,7 @@ export const WRANGLER_FILES: readonly string[] = ['wrangler.json', 'wrangler.jso
 
 /** The command that deploys a project of `init lambda`. */
 export const CDK_DEPLOY = 'npx cdk deploy'
-/** The field in which the package.json of `init serve` has the deployment's name. It tells that from a user's own. */
+/** The field of package.json in which `init serve` writes the deployment's name. A user's own package lacks it. */
 export const DEPLOYMENT_FIELD = 'rollcallDeployment'
 
 const CONFIG_FILE = 'rollcall.yaml'

@@ -47,7 +47,7 @@ export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }
       const message = `Cannot serve on ${host} without auth in the config. Add a token (rollcall token creates one), or set auth: none.`
       throw new RollcallError('auth_not_configured', message)
     }
-    // Before the state changes.
+    // A config that this host cannot serve must fail before the state changes.
     requireServable(config)
     const topologies = chooseStores(config.topologies)
     const polls = new AbortController()
