@@ -78,7 +78,7 @@ must be set if its parent is, except that \`mesh\` takes one of its two.
 ${generalTable(general.filter(isCommon))}
 ## Source options
 
-Each entry of \`sources\` is one [source](sources.md) or [plugin](../../agent/docs/plugins.md) with its options: \`- dns: { query: web.internal }\`.
+Each entry of \`sources\` is one [source](sources.md) or [plugin](../guides/plugins.md) with its options: \`- dns: { query: web.internal }\`.
 
 ${sourceTable(ofSources.filter(isCommonInSource))}
 ## Advanced options

@@ -1,5 +1,5 @@
 // The interface that a plugin implements: a user's, and the built-in Kubernetes, Rancher and gossip plugins. adapter.ts
-// runs all of them, and agent/docs/plugins.md is the guide.
+// runs all of them, and docs/guides/plugins.md is the guide.
 import type { Member, Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { SourceContext } from '../../sources/source.ts'

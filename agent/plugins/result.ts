@@ -27,7 +27,7 @@ export function checkResult(result: unknown, { source, at }: { source: string; a
 function asObservation(result: unknown, source: string, at: number): unknown {
   if (Array.isArray(result)) return { source, at, outcome: 'complete', members: Array.from(result, asMember) }
   if (typeof result === 'object' && result !== null && 'outcome' in result) return withCheckedNotices(result)
-  const advice = 'Return an array of node names or members, or an observation. See agent/docs/plugins.md.'
+  const advice = 'Return an array of node names or members, or an observation. See docs/guides/plugins.md.'
   throw new RollcallError('bad_observation', `Plugin ${source} returned ${excerpt(result)}. ${advice}`)
 }
 

@@ -1,4 +1,4 @@
-// The events that an agent emits. agent/docs/monitoring.md describes each of them, and run/events.ts delivers them.
+// The events that an agent emits. docs/reference/monitoring.md describes each of them, and run/events.ts delivers them.
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { PlanEvent } from '../../core/plan/types.ts'
 

@@ -116,7 +116,7 @@ export function readScheduled(text: string, { file, env }: DeploymentOrigin): De
   const useVariable = 'Use cookie: "${RELEASE_COOKIE}".'
   const noFiles = (what: string, advice: string) =>
     deployError(file, `${what} cannot be deployed, because the bundle has no other files. ${advice}`)
-  const useHandler = 'To deploy files, write your own handler: see agent/docs/serverless.md.'
+  const useHandler = 'To deploy files, write your own handler: see docs/guides/scheduled.md#on-lambda-or-workers.'
   if (cookieFile !== undefined) throw noFiles('cookieFile', `${useVariable} ${useHandler}`)
   if (variable === undefined) {
     throw deployError(file, `a literal cookie would be readable in the CloudFormation template. ${useVariable}`)

@@ -47,7 +47,7 @@ const FLAGS = `{
 
 // vm.args is part of the release, so a literal name there would make staging's nodes call production's controller.
 const OTHER_ENVIRONMENTS =
-  'If other environments run this release, they must not call this controller: see agent/docs/boot.md#several-environments.'
+  'If other environments run this release, they must not call this controller: see docs/guides/boot.md#several-environments.'
 
 // The node gives each step of the probe its `net_setuptime`, 7 s by default.
 const PROBE_MS = 20_000

@@ -1,6 +1,6 @@
 // `rollcall doctor`: finds out why a node is not connected, and changes nothing. The checks run in groups, each printed as it finishes: config, agent,
 // then for a sidecar the local node, sources and peers, or for a controller the sources and every listed node. Nodes are probed over short-lived hidden
-// connections (node.ts). agent/docs/troubleshooting.md lists the results, and tests reproduce each of them.
+// connections (node.ts). docs/guides/troubleshooting.md lists the results, and tests reproduce each of them.
 // Wherever `status` would ask a deployed discovery function, its health is the last group.
 import { existsSync } from 'node:fs'
 import { styleText } from 'node:util'

@@ -72,7 +72,7 @@ export function composeFiles(all: readonly ComposeFile[], context: ControllerCon
           ),
           ...globalNetworks.map(
             (network) =>
-              `Other Compose projects can use the network ${network}. If another environment does, its nodes can join this cluster: agent/docs/compose.md#a-second-environment.`,
+              `Other Compose projects can use the network ${network}. If another environment does, its nodes can join this cluster: docs/guides/containers.md#a-second-environment.`,
           ),
           ...services.flatMap((each) => serviceWarnings(each, { isAlone: services.length === 1, isLong })),
           ...(cookie.isChosen ? [`${cookie.variable} in ${envFile} must be the cookie that the nodes have.`] : []),

@@ -111,7 +111,7 @@ export function nameDeployment({ flag, existing, app }: NameOrigin, suffix = '')
   const note =
     app === undefined
       ? `No app name was found, so the deployment is named ${name}, and would replace that of another app. For a name of its own, delete these files and run init again with --app <name>.`
-      : `The deployment is named ${name}. If an earlier version of init has already deployed this app, see agent/docs/operations.md#upgrade first.`
+      : `The deployment is named ${name}. If an earlier version of init has already deployed this app, see docs/guides/operations.md#upgrade-an-agent first.`
   return { name, notes: [note] }
 }
 

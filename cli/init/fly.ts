@@ -146,7 +146,7 @@ function environmentNotes(app: FlyApp | undefined, name: string): string[] {
   const apps = [app, ...app.others].map((each) => `${each.name ?? 'no name'} in ${each.file}`)
   return [
     `The project has several Fly apps: ${listNames(apps)}. These files are only for ${name}.`,
-    'Each environment needs its own controller: agent/docs/fly.md#a-second-environment.',
+    'Each environment needs its own controller: docs/guides/fly.md#a-second-environment.',
   ]
 }
 

@@ -25,7 +25,7 @@ const OBJECT_NAME =
 const CONTAINER = ['spec', 'template', 'spec', 'containers', 0]
 const SECRET = ['spec', 'template', 'spec', 'volumes', 0, 'secret']
 const LABEL = /(?:^|, ?)([\w./-]+)=([\w.-]+)/g
-const NAME_ADVICE = "Give each node a long name with its pod's address: agent/docs/kubernetes.md."
+const NAME_ADVICE = "Give each node a long name with its pod's address: docs/guides/kubernetes.md#with-controllers."
 
 /** Whether libcluster finds the nodes in Kubernetes. */
 export function usesKubernetes(clustering: Clustering): boolean {
@@ -174,7 +174,7 @@ export function kubernetesFiles(
       ...bootNotes([`boot@${called}-0.${called}`, `boot@${called}-1.${called}`], release),
       needsVariable
         ? `For those names, set ${CONTROLLER_VARIABLE}=${name} in the app's pods, in this environment only.`
-        : 'Each environment needs its own namespace and controllers: agent/docs/kubernetes.md#a-second-environment.',
+        : 'Each environment needs its own namespace and controllers: docs/guides/kubernetes.md#a-second-environment.',
     ],
     next: [
       `docker build --platform ${PLATFORM} -t ${image} ${DIRECTORY}`,

@@ -187,7 +187,7 @@ async function filesForSource(others: readonly OtherPlatform[], context: Project
   const release = readRelease(files, project)
   const more = [
     others.length === 0
-      ? 'init does not know where production runs, so this is only the config. To deploy it: agent/docs/controller.md.'
+      ? 'init does not know where production runs, so this is only the config. To deploy it: docs/guides/controller.md.'
       : "A controller in its own service does not have the app's variables. Give it the values that the app has.",
     ...basenameNotes(used, release),
     ...cookieNotes(release),

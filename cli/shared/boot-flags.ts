@@ -14,5 +14,5 @@ export function bootFlags(names: readonly NodeName[]): string[] {
  */
 export function extendSyncNodes(names: readonly NodeName[]): string {
   const quoted = names.map((name) => `'${name}'`).join(', ')
-  return `Add ${quoted} to its sync_nodes_optional, and keep its sync_nodes_timeout. Every boot then lasts that long, so it must not be infinity. To avoid the wait, remove those settings: see agent/docs/boot.md.`
+  return `Add ${quoted} to its sync_nodes_optional, and keep its sync_nodes_timeout. Every boot then lasts that long, so it must not be infinity. To avoid the wait, remove those settings: see docs/guides/boot.md.`
 }

@@ -62,7 +62,7 @@ export function requireObservation(given: unknown, source: string): Observation 
   if (isValid && Number.isFinite(at)) return given as Observation
   const isMap = typeof given === 'object' && given !== null && !Array.isArray(given)
   const got = isMap ? `at: ${excerpt(at)}, outcome: ${excerpt(outcome)}` : excerpt(given)
-  const advice = "Return { source, at, outcome: 'complete', members }. See agent/docs/plugins.md."
+  const advice = "Return { source, at, outcome: 'complete', members }. See docs/guides/plugins.md."
   throw new RollcallError('bad_observation', `Source ${source} returned an invalid observation (${got}). ${advice}`)
 }
 

@@ -167,7 +167,7 @@ describe('the documents', () => {
   })
 
   test('the example of a JavaScript node runs, is called, calls, and ends with SIGTERM', async (t) => {
-    const [example = ''] = blocks(await readFile(new URL('agent/docs/javascript-node.md', ROOT), 'utf8'), 'js')
+    const [example = ''] = blocks(await readFile(new URL('docs/guides/javascript-node.md', ROOT), 'utf8'), 'js')
     const directory = await mkdtemp(join(import.meta.dirname, 'example-'))
     t.after(() => rm(directory, { recursive: true }))
     const file = join(directory, 'cart.ts')
@@ -199,17 +199,17 @@ describe('the documents', () => {
   })
 
   test('every event of an agent is documented', async () => {
-    const pages = await Promise.all(['docs/reference/monitoring.md', 'agent/docs/monitoring.md'].map(readDocument))
+    const page = await readDocument('docs/reference/monitoring.md')
     const types = [...createEvents(createFakeLog).counts().keys()]
     assert.ok(types.length > 30, types.join())
     assert.deepEqual(
-      types.filter((type) => !pages.join('').includes(`\`${type}\``)),
+      types.filter((type) => !page.includes(`\`${type}\``)),
       [],
     )
   })
 
-  test('agent/docs/monitoring.md has every metric of an agent', async () => {
-    const page = await readFile(new URL('agent/docs/monitoring.md', ROOT), 'utf8')
+  test('docs/reference/monitoring.md has every metric of an agent', async () => {
+    const page = await readFile(new URL('docs/reference/monitoring.md', ROOT), 'utf8')
     const names = metricsOf(createFakeView()).map(({ name }) => name)
     assert.ok(names.length > 10, names.join())
     assert.deepEqual(

@@ -26,13 +26,13 @@ async function open(t: TestContext, raw: unknown) {
   })
 }
 
-test('the smallest plugin of agent/docs/plugins.md lists the hosts of its config', async (t) => {
+test('the smallest plugin of docs/guides/plugins.md lists the hosts of its config', async (t) => {
   const guide = await readPluginGuide()
   const { outcome, members } = await (await open(t, parseYaml(guide.fileConfig, 'rollcall.yaml'))).look(signal)
   assert.deepEqual([outcome, members], ['complete', [up('10.0.0.5'), up('10.0.0.6')]])
 })
 
-test('the polling plugin of agent/docs/plugins.md lists its inventory, fails with the status, and requires its option', async (t) => {
+test('the polling plugin of docs/guides/plugins.md lists its inventory, fails with the status, and requires its option', async (t) => {
   let status = 200
   const hosts = [{ ip: '10.0.0.5' }, { ip: '10.0.0.6', draining: true }]
   const { url } = await serveLoopback(t, (_request, response) => {

@@ -11,7 +11,7 @@ import { runInNewContext } from 'node:vm'
 import { parse } from 'yaml'
 import { parseConfig } from '../../core/config/config.ts'
 import { readDeployment } from '../../cli/deploy/index.ts'
-import { blocks, PLACEHOLDER } from '../support/documents.ts'
+import { blocks, PLACEHOLDER, sectionOf } from '../support/documents.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { directoryWith } from '../cli/set-up.ts'
 import { runCli, startCli } from '../support/cli-process.ts'
@@ -36,8 +36,7 @@ function read(path: string): string {
 }
 
 function section(path: string, title: string): string {
-  const [, text] = new RegExp(`^## ${title}\\n(.*?)(?=^## |$(?![^]))`, 'ms').exec(read(path)) ?? []
-  return text ?? assert.fail(`${path} has no section "${title}".`)
+  return sectionOf(read(path), title)
 }
 
 /** The lines of the section's first shell block, without comments. */
@@ -130,7 +129,7 @@ test('ExecStart of the systemd unit starts the function, and each check with cur
 })
 
 test('no guide passes a setting to cdk on the command line, which the next deployment would undo', () => {
-  const pages = globSync(['README.md', '{docs,agent/docs,examples}/**/*.md', 'infra/*.md'], { cwd: ROOT })
+  const pages = globSync(['README.md', '{docs,examples}/**/*.md', 'infra/*.md'], { cwd: ROOT })
   const passing = pages.filter((page) => /[ `]-c \w+=/.test(readFileSync(join(ROOT, page), 'utf8')))
   assert.deepEqual(passing, [])
 })

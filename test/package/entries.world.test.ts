@@ -30,7 +30,7 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const PROGRAMS = {
   'server.js': 'examples/function-hosts.md',
   'index.mjs': 'infra/README.md',
-  'controller.mjs': 'agent/docs/serverless.md',
+  'controller.mjs': 'docs/guides/scheduled.md',
 }
 const NODES = ['app@10.0.0.1', 'app@10.0.0.2']
 

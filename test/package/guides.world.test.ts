@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import { after, describe, it, type TestContext } from 'node:test'
 import { serveAws } from '../support/aws-server.ts'
 import { openCluster } from '../support/cluster.ts'
-import { blocks } from '../support/documents.ts'
+import { blocks, sectionOf } from '../support/documents.ts'
 import { PATIENT_S } from '../peers/erlang/boot/boot-lab.ts'
 import { lendPort } from '../peers/kubernetes/pod.ts'
 import { startNamed } from '../peers/dns/named.ts'
@@ -96,8 +96,8 @@ async function startMachines(t: TestContext, { cwd, name, family }: { cwd: strin
 describe('Elixir releases form a cluster by following', {
   skip: missing || missingPrograms('elixir', 'named') || missingNamespaces(),
 }, () => {
-  it('agent/docs/fly.md, in a network with only IPv6', async (t) => {
-    const page = await guide('agent/docs/fly.md')
+  it('docs/guides/fly.md, in a network with only IPv6', async (t) => {
+    const page = sectionOf(await guide('docs/guides/fly.md'), 'With a controller')
     const cwd = await buildRelease('shop', page)
     await writeFile(join(cwd, 'fly.toml'), "app = 'shop'\nprimary_region = 'ams'\n")
     const printed = await run(
@@ -137,8 +137,8 @@ describe('Elixir releases form a cluster by following', {
     assert.partialDeepStrictEqual(cloudMap.calls[0]?.input, { NamespaceName: 'mesh.internal', ServiceName: 'shop' })
   })
 
-  it('agent/docs/controller.md, with its systemd unit and a node that joins at boot', async (t) => {
-    const page = await guide('agent/docs/controller.md')
+  it('docs/guides/controller.md, with its systemd unit and a node that joins at boot', async (t) => {
+    const page = await guide('docs/guides/controller.md')
     const cwd = await buildRelease('app', page, `-kernel net_setuptime ${PATIENT_S}\n`)
     const [config = ''] = blocks(page, 'yaml')
     const unit = await readFile(join(root, 'infra/systemd/controller.service'), 'utf8')

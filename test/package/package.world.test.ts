@@ -96,7 +96,7 @@ describe('the packed package', { skip: missing }, () => {
 
   it('has documents whose links point to files in it, so that a registry can show them', async () => {
     const documents = (await filesOf()).filter((file) => file.endsWith('.md'))
-    assert.ok(documents.includes('README.md') && documents.includes('agent/docs/javascript-node.md'))
+    assert.ok(documents.includes('README.md') && documents.includes('docs/guides/javascript-node.md'))
     const links = await Promise.all(
       documents.map(async (document) =>
         [...(await readFile(join(root, document), 'utf8')).matchAll(/\]\(([^)\s]+)\)/g)].map(([, link = '']) => {

@@ -110,7 +110,7 @@ async function runOnFly(t: TestContext, { release, deploy }): Promise<void> {
   const { url, exported } = await deploy(t)
   const copy = await directoryWith(t)
   await shell(`cp -r ${join(release, '../..')}/. .`, copy)
-  const [linesOfFlyLaunch] = blocks(await readDocument('agent/docs/fly.md'), 'sh')
+  const linesOfFlyLaunch = await blockOf('fly', 'RELEASE_NODE')
   await writeFile(join(copy, 'releases/0.1.0/env.sh'), linesOfFlyLaunch)
   const calls = await shell(`fly() { echo "$@"; }\n${await blockOf('fly', 'fly secrets')}`, copy, exported)
   const machines = await openHosts(t, 2, 6)

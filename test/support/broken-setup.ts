@@ -7,7 +7,7 @@ import { stringify } from 'yaml'
 import type { CheckResult } from '../../cli/doctor/check.ts'
 import { runCli } from './cli-process.ts'
 
-const PAGES = ['agent/docs/troubleshooting', 'docs/reference/errors']
+const PAGES = ['docs/guides/troubleshooting', 'docs/reference/errors']
   .map((page) => readFileSync(new URL(`../../${page}.md`, import.meta.url), 'utf8'))
   .join('')
 const SIGNS = { ok: '√', warning: '!', error: '×' }

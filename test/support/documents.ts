@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { globSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -8,7 +9,6 @@ const ROOT = join(import.meta.dirname, '../..')
 const PATTERNS = [
   '*.md',
   'docs/**/*.md',
-  'agent/docs/*.md',
   'beam/*.md',
   'infra/*.md',
   'infra/monitoring/*.md',
@@ -64,6 +64,12 @@ export function blocks(text: string, language: string): string[] {
   return [...text.matchAll(fences)].map(([, indent = '', body = '']) =>
     body.replaceAll(new RegExp(`^${indent}`, 'gm'), ''),
   )
+}
+
+/** The text below a second-level heading, with its subsections. */
+export function sectionOf(text: string, title: string): string {
+  const [, rest = assert.fail(`The document has no section "${title}".`)] = text.split(`\n## ${title}\n`)
+  return rest.split('\n## ')[0]
 }
 
 /** A YAML block as the program gets it. */

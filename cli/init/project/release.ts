@@ -74,7 +74,7 @@ const UNUSUAL: readonly (readonly [RegExp, string])[] = [
   [/\bconnect_all[ ,]+false/, 'sets connect_all to false. A controller still connects every pair of nodes.'],
   [
     /\b(RELEASE_VM_ARGS|VMARGS_PATH)=|-args_file /,
-    'names another file with flags, which init has not read. Compare it with agent/docs/controller.md.',
+    'names another file with flags, which init has not read. Compare it with docs/guides/controller.md.',
   ],
   [
     /(\$\(|`) ?hostname -[iI] ?[)`]/,

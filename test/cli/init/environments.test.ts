@@ -28,9 +28,9 @@ describe('rollcall init keeps environments apart on Fly.io', () => {
 
   it('with the lines that the guides show', async (t) => {
     const lines = bootLinesOf(await init(t, { ...PHOENIX, ...FLY }))
-    assert.ok(blocks(await readDocument('agent/docs/fly.md'), 'sh').includes(lines))
+    assert.ok(blocks(await readDocument('docs/guides/fly.md'), 'sh').includes(lines))
     const general = lines.replace('${FLY_APP_NAME}-rollcall.internal', '${ROLLCALL_CONTROLLER}')
-    assert.ok(blocks(await readDocument('agent/docs/controller.md'), 'sh').includes(general))
+    assert.ok(blocks(await readDocument('docs/guides/controller.md'), 'sh').includes(general))
   })
 
   it("by using the config of the app in --app, and never another app's query", async (t) => {

@@ -31,14 +31,14 @@ const noErlang = missingPrograms('erl', 'epmd')
 const installed = noErlang ? undefined : await installPackage(bin)
 after(() => installed?.remove())
 
-describe('the Worker of agent/docs/serverless.md, bundled by wrangler from the package, in workerd', {
+describe('the Worker of docs/guides/scheduled.md, bundled by wrangler from the package, in workerd', {
   skip: noErlang || installed?.missing,
 }, () => {
   const project = join(installed?.directory ?? '', 'project')
   let settings: ReturnType<typeof readSettings>
 
   before(async () => {
-    const page = await readFile(join(installed?.root ?? '', 'agent/docs/serverless.md'), 'utf8')
+    const page = await readFile(join(installed?.root ?? '', 'docs/guides/scheduled.md'), 'utf8')
     const guide = page.slice(page.indexOf('## On Cloudflare Workers'))
     await mkdir(project)
     await writeFile(join(project, 'worker.js'), blocks(guide, 'js').join(''))

@@ -138,7 +138,9 @@ describe('the files that init generates connect unmodified releases', {
   timeout: 900_000,
 }, () => {
   it('with Fly.io node names, in one cluster per build during a rolling deploy', async (t) => {
-    const script = blocks(await readDocument('agent/docs/fly.md'), 'sh').find((block) => block.includes('RELEASE_NODE'))
+    const script = blocks(await readDocument('docs/guides/fly.md'), 'sh').find((block) =>
+      block.includes('RELEASE_NODE'),
+    )
     const project = {
       'fly.toml': "app = 'shop'\n",
       'rel/env.sh.eex': script ?? assert.fail(),

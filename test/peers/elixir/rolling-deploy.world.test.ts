@@ -42,7 +42,7 @@ test('an application does not notice its controller in a rolling deploy of four 
   skip: missingReleases([ELIXIR_OTP], 'elixir'),
   timeout: 900_000,
 }, async (t) => {
-  const [wait = assert.fail()] = blocks(await readDocument('agent/docs/boot.md'), 'elixir')
+  const [wait = assert.fail()] = blocks(await readDocument('docs/guides/boot.md'), 'elixir')
   // The guide's timeout is meant for production. A test machine may be slower.
   const release = await buildRelease(appWith(wait.replace('15_000', '150_000')))
   const mesh = await openControlledMesh({ otp: ELIXIR_OTP })

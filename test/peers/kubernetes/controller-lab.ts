@@ -76,7 +76,7 @@ export async function isCluster(peers: readonly Peer[]): Promise<boolean> {
   return (await Promise.all(peers.map((peer) => peer.evaluate(check)))).every((result) => result === 'true')
 }
 
-/** The condition of the probe in agent/docs/boot.md, without its time limit. */
+/** The condition of the probe in docs/guides/boot.md, without its time limit. */
 export async function hasJoined(peer: Peer): Promise<boolean> {
   return (await peer.evaluate('persistent_term:get(rollcall_joined, false)')) === 'true'
 }

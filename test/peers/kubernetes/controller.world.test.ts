@@ -56,7 +56,7 @@ test('with the files of init, each release of a rolling update joins at boot, an
   const release = await buildRelease(SINGLETON_APP, lab.vmArgs)
   t.after(() => release.remove())
 
-  const probeBlock = blocks(await readDocument('agent/docs/boot.md'), 'yaml').find((block) =>
+  const probeBlock = blocks(await readDocument('docs/guides/boot.md'), 'yaml').find((block) =>
     block.includes('startupProbe'),
   )
   const [, ...probe] = parse(probeBlock ?? '').startupProbe.exec.command

@@ -31,7 +31,7 @@ async function follow(guide: string, text: string): Promise<string> {
 
 /** Writes the guide's config, with a list of all nodes in place of DNS. */
 async function configure(role: Role): Promise<void> {
-  const example = await blockOf(`agent/docs/${role}`, 'topologies', 'yaml')
+  const example = await blockOf(`docs/guides/${role}`, 'topologies', 'yaml')
   const config = example
     .replace(/dns: .*/, `static: { nodes: [${cluster.nodes().join(', ')}] }`)
     .replace(/boot@\S+/, BOOT)
@@ -69,7 +69,7 @@ async function assertCleanExit(): Promise<void> {
 function itOperates(role: Role): void {
   it("passes the guide's status and doctor commands", async () => {
     await untilLogged('"formed"')
-    const output = await follow(`agent/docs/${role}`, 'systemd-run')
+    const output = await follow(`docs/guides/${role}`, 'systemd-run')
     for (const node of cluster.nodes()) assert.ok(output.includes(node), output)
   })
 
@@ -128,7 +128,7 @@ describe('under real systemd', { skip: missingGuest() || missingPrograms('erl') 
 
     it("starts with the released unit's state", async () => {
       await guest.run('sudo rollcall pause; systemctl stop rollcall')
-      await follow('agent/docs/controller', 'controller.service')
+      await follow('docs/guides/controller', 'controller.service')
       await untilLogged('paused')
       await guest.run('sudo rollcall resume')
     })
@@ -162,7 +162,7 @@ describe('under real systemd', { skip: missingGuest() || missingPrograms('erl') 
 
     /** Follows the guide without the time limit of the app's wait, which an emulated controller can exceed. */
     async function setUpJoinAtBoot(): Promise<void> {
-      const commands = await blockOf('agent/docs/boot', 'controller-boot.conf')
+      const commands = await blockOf('docs/guides/boot', 'controller-boot.conf')
       const lift = `sed -i 's/timeout 60/timeout 0/' ${UNITS}/rollcall.service.d/boot.conf`
       await guest.run(commands.replace(/^.*daemon-reload/m, `${lift}\n$&`))
     }
@@ -170,14 +170,14 @@ describe('under real systemd', { skip: missingGuest() || missingPrograms('erl') 
 
   describe('the sidecar', () => {
     it("replaces the controller's unit", async () => {
-      await follow('agent/docs/sidecar', 'disable')
+      await follow('docs/guides/sidecar', 'disable')
       await guest.write(
         ENVIRONMENT,
-        (await blockOf('agent/docs/sidecar', 'RELEASE_NODE')).replace(/app@.*/, APP),
+        (await blockOf('docs/guides/sidecar', 'RELEASE_NODE')).replace(/app@.*/, APP),
         '600',
       )
       await configure('sidecar')
-      await follow('agent/docs/sidecar', 'sidecar.service')
+      await follow('docs/guides/sidecar', 'sidecar.service')
       await cluster.untilConnected()
     })
 

@@ -7,7 +7,7 @@
 -export([new/0, record/4, verdict/3, is_ready/0, set_ready/1, set_standalone/1]).
 -export_type([readiness/0]).
 
-%% As long as the probe for a controller waits, in agent/docs/boot.md.
+%% As long as the probe for a controller waits, in docs/guides/boot.md.
 -define(OUTAGE, 30000).
 
 %% A plan with a failed source is an `outage' too.

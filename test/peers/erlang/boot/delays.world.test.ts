@@ -1,4 +1,4 @@
-// The table of boot delays in agent/docs/boot.md. No test measures time. Where a node has to give up, its
+// The table of boot delays in docs/guides/boot.md. No test measures time. Where a node has to give up, its
 // `net_setuptime` is short. Elsewhere it is so long that the controller's event shows who ended the call.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'

@@ -160,7 +160,7 @@ for (const otp of joinReleases) {
     })
 
     test('the wait of the guide ends when the node has joined, also after a round of once', async (t) => {
-      const [wait = assert.fail()] = blocks(await readDocument('agent/docs/boot.md'), 'erlang')
+      const [wait = assert.fail()] = blocks(await readDocument('docs/guides/boot.md'), 'erlang')
       const directory = await temporaryDirectory({
         'guide.erl': `-module(guide).\n-export([await_cluster/1]).\n${wait}`,
       })
