@@ -67,3 +67,29 @@ it('a plan is steady only if later ones decide the same, and every lasting situa
     }
   }
 })
+
+it('a plan is not steady while a source counts as flapping, even if no other delay runs', () => {
+  const caller = { self: SELF, now: 0, links: PEERS, outcomes: [] }
+  let state
+  function planWith(nodes: string[], policy = POLICY) {
+    caller.now += INTERVAL_MS
+    const members = nodes.map((node) => ({ node, status: 'up' }))
+    const observations = [{ source: 'one', at: caller.now, outcome: 'complete', members }]
+    const web = { sources: ['one'], policy, intervalMs: INTERVAL_MS, observations }
+    const { plan, outlook } = planWithPeers(state, { ...caller, topologies: { web } })
+    state = plan.state
+    return { isTrusted: plan.events.some(({ type }) => type === 'source_trusted'), isSteady: outlook().steadyMs > 0 }
+  }
+
+  // The suspicion starts under a longer `confirm`, so it outlasts every delay of the next policy.
+  const earlier = { ...POLICY, confirm: 2 * POLICY.confirm }
+  for (const nodes of [PEERS, PEERS.slice(2), PEERS]) planWith([SELF, ...nodes], earlier)
+  for (let passed = 0; passed < POLICY.confirm; passed += INTERVAL_MS) planWith([SELF, ...PEERS], earlier)
+  const plans = Array.from({ length: PLANS }, () => planWith([SELF, ...PEERS]))
+  const trustedAt = plans.findIndex(({ isTrusted }) => isTrusted)
+  assert.equal((trustedAt + 1) * INTERVAL_MS, earlier.confirm - POLICY.confirm)
+  assert.equal(
+    plans.findIndex(({ isSteady }) => isSteady),
+    trustedAt,
+  )
+})

@@ -399,6 +399,19 @@ describe('callers that no source lists', () => {
     assert.doesNotMatch((await health()).message, /worker/)
   })
 
+  it('are not blamed while a source fails, because it may be the one that lists them', async () => {
+    const scripted = createScripted(complete(...NODES))
+    const { plan, health, run } = start({ ...STATIC, loaders: { static: async () => scripted.source } })
+    await run(5, WHOLE)
+    await plan('new@elsewhere', ALONE)
+    assert.match((await health()).message, /No source lists new@elsewhere/)
+    scripted.say(failing(new Error('down')))
+    await run(10, WHOLE)
+    const { status, message } = await health()
+    assert.equal(status, 'unknown')
+    assert.doesNotMatch(message, /new@elsewhere/)
+  })
+
   it('are limited to the last ten', async () => {
     const { plan, health } = start(STATIC)
     for (let number = 100; number < 200; number++) await plan(`n${number}@h`, ALONE)

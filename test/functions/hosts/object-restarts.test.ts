@@ -47,7 +47,7 @@ function setUp(t: TestContext, web: object) {
       .exec('SELECT key FROM saved')
       .toArray()
       .map(({ key }) => key)
-  return { call, run, list, queries, count, savedKeys, alarm: () => construct().alarm() }
+  return { storage, call, run, list, queries, count, savedKeys, alarm: () => construct().alarm() }
 }
 
 describe('a Durable Object that restarts for each request', () => {
@@ -78,6 +78,16 @@ describe('a Durable Object that restarts for each request', () => {
     web.sources = [REGISTRY, { http: { ...HTTP.http, url: 'https://other.test/' } }]
     list.mockImplementation(async () => Response.json([]))
     assert.equal((await call('GET', 'members')).members.length, 1)
+  })
+
+  it('does not use a response that was saved in another format', async (t) => {
+    const { storage, call, run, list } = setUp(t, { sources: [REGISTRY, HTTP], interval: '1m' })
+    const listed = async () => (await call('GET', 'members')).members.map(({ node }) => node)
+    await run(10)
+    list.mockImplementation(async () => Response.json([]))
+    assert.deepEqual(await listed(), [A, B])
+    storage.sql.exec("UPDATE saved SET value = json_set(value, '$.version', '99.0.0')")
+    assert.deepEqual(await listed(), [A])
   })
 
   it('keeps the report of a node without a lease, until it is too old', async (t) => {

@@ -27,7 +27,7 @@ function setUp() {
   let opened
   let state
 
-  async function dynamodb(given) {
+  async function openShared(given) {
     const shared = await (opened ??= openMemoryStore(given))
     async function read(signal) {
       store.reads++
@@ -44,7 +44,7 @@ function setUp() {
       topologies,
       auth: 'none',
       loaders,
-      stores: { dynamodb },
+      stores: { dynamodb: openShared, postgres: openShared },
       now: clock.now,
       log: createMemoryLog(),
     })
@@ -174,15 +174,18 @@ describe('a plan', () => {
 })
 
 describe('a node that has no peer yet', () => {
-  it('gets the nodes that have registered at another instance, in its first plan and in the next', async () => {
-    const { instance } = setUp()
-    const [one, other] = [instance(), instance()]
-    await one.renew(A)
-    await other.renew(B)
-    assert.equal((await one.plan()).peers, B)
-    await other.renew(C)
-    assert.equal((await one.plan(['shell@h'])).peers, `${B} ${C}`)
-  })
+  for (const registry of [REGISTRY.registry, { store: 'postgres', url: 'postgres://db.test/leases' }]) {
+    it(`gets the nodes that have registered at another instance with ${registry.store}, in its first two plans`, async () => {
+      const { instance } = setUp()
+      const web = { sources: [{ registry }] }
+      const [one, other] = [instance(web), instance(web)]
+      await one.renew(A)
+      await other.renew(B)
+      assert.equal((await one.plan()).peers, B)
+      await other.renew(C)
+      assert.equal((await one.plan(['shell@h'])).peers, `${B} ${C}`)
+    })
+  }
 
   it('shares its read with the nodes that start with it, and a member needs none', async () => {
     const { instance, store } = setUp()
