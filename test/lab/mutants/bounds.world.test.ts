@@ -1,13 +1,28 @@
-import { execFile } from 'node:child_process'
+import assert from 'node:assert/strict'
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { test } from 'node:test'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
+import { raisedBounds } from './bounds.ts'
+import { runKiller } from './killers.ts'
+import { copyCheckout, ROOT } from './workbench.ts'
 
-const RUN = fileURLToPath(new URL('run.ts', import.meta.url))
+// It takes two minutes of CPU time, and a few tests fail only after `HANG_MS`.
+test('raising any input limit tenfold makes its test fail', async (t) => {
+  const waiting = raisedBounds(ROOT).values()
+  const unnoticed: string[] = []
 
-// It takes two minutes of CPU time, and a few tests fail only after `HANG_MS`. On a failure, the error lists the limits that no test noticed.
-test('raising any input limit tenfold makes its test fail', async () => {
-  // With this variable, the tests would report to the runner of this test.
-  const { NODE_TEST_CONTEXT: _, ...env } = process.env
-  await promisify(execFile)(process.execPath, [RUN, 'bounds'], { env })
+  async function work(): Promise<void> {
+    const directory = await copyCheckout(t)
+    for (const { file, faulty, wrong, suite } of waiting) {
+      const path = join(directory, file)
+      const original = await readFile(path, 'utf8')
+      await writeFile(path, faulty)
+      const outcome = await runKiller(suite, directory, t.signal)
+      await writeFile(path, original)
+      if (outcome !== 'failed') unnoticed.push(`${wrong}: ${suite} ${outcome}`)
+    }
+  }
+
+  await Promise.all([work(), work()])
+  assert.deepEqual(unnoticed, [])
 })
