@@ -25,3 +25,9 @@ jobs:
     uses: ./.github/workflows/lab.yml
     with:
       command: source .ci/install; npm run bench -- recovery --check
+
+  # It prints its seed, which is new in each run.
+  soak:
+    uses: ./.github/workflows/lab.yml
+    with:
+      command: source .ci/install; npm run soak

@@ -9,7 +9,7 @@ import { kindOf, print, report, type Story, summarise } from './soak-report.ts'
 import { createWatch, type Watch } from './watch.ts'
 import { createHostedMesh, type HostedMesh } from './hosted-mesh.ts'
 
-const USAGE = `usage: node test/lab/chaos/soak.ts [--minutes 30] [--every 10s] [--seed N]
+const USAGE = `usage: npm run soak -- [--minutes 30] [--every 10s] [--seed N]
 
 Lets a mesh of five Erlang nodes with sidecars and ten members, on hosts of their own, go through a fault every 10 s, drawn from
 the seed (a random one by default, printed). Needs root, erl, named, nsupdate and nft. Ctrl-C ends it early, with the figures so far.
