@@ -11,22 +11,25 @@ const LOCAL_NODE_VERSION = '24.21.0'
 const LOCAL_NODE = join(ROOT, 'node_modules/node/bin', process.platform === 'win32' ? 'node.exe' : 'node')
 const usesLocalNode = !process.features.typescript || process.execPath === LOCAL_NODE
 const node = usesLocalNode ? LOCAL_NODE : process.execPath
-const TOOLS = join(ROOT, 'test')
+const TESTS = join(ROOT, 'test')
 // npm, Yarn and pnpm write these files last, so an interrupted install has none.
 const INSTALL_RECORDS = ['.package-lock.json', '.yarn-integrity', '.modules.yaml']
 const NPM_FLAGS = '--no-audit --no-fund --loglevel=error'
 
 /**
- * Installs whatever is missing, and says so in one line. `withTools` adds the development dependencies and the tools of test/package.json.
+ * Installs whatever is missing, and says so in one line. `withTests` adds the development dependencies, and the
+ * libraries in test/package.json. `withTools` adds the tools there.
  * Returns the path of a Node.js that runs TypeScript. Exits with 1 if npm fails.
  */
-export function setUp({ withTools }) {
+export function setUp({ withTests, withTools }) {
   const lacksNode = !existsSync(node)
-  const lacksPackages = !hasPackages(ROOT, withTools ? ['dependencies', 'devDependencies'] : ['dependencies'])
-  const lacksTools = withTools && !hasPackages(TOOLS, ['devDependencies'])
+  const lacksPackages = !hasPackages(ROOT, withTests ? ['dependencies', 'devDependencies'] : ['dependencies'])
+  const lacksLibraries = withTests && !hasPackages(TESTS, ['dependencies'])
+  const lacksTools = withTools && !hasPackages(TESTS, ['devDependencies'])
   const missing = [
     lacksPackages && 'the dependencies',
     lacksNode && `Node.js ${LOCAL_NODE_VERSION} (${process.version} cannot run TypeScript)`,
+    lacksLibraries && 'the test libraries',
     lacksTools && 'the test tools (350 MB)',
   ].filter(Boolean)
   if (missing.length === 0) return node
@@ -35,7 +38,7 @@ export function setUp({ withTools }) {
   // NODE_ENV=production would make npm omit the development dependencies. `npm ci` would delete the local Node.js.
   if (usesLocalNode && (lacksPackages || lacksNode)) installLocalNode('--include=dev')
   else if (lacksPackages) npm('ci --include=dev --ignore-scripts', ROOT)
-  if (lacksTools) npm('ci --include=dev', TOOLS)
+  if (lacksLibraries || lacksTools) npm(withTools ? 'ci --include=dev' : 'ci --omit=dev', TESTS)
   return node
 }
 

@@ -12,13 +12,14 @@ import {
   FULL_ONLY,
   GUARANTEES,
   LAST_IN_FULL_RUN,
+  OWN_PROCESS,
   PARTS,
   START_FIRST,
   UNIT_TESTS,
 } from './support/suites.ts'
 
 const ROOT = join(import.meta.dirname, '..')
-const UNIT_GROUPS = 'test/units/*.test.ts'
+const UNIT_FILES = ['test/units/*.test.ts', ...OWN_PROCESS]
 const WORLD_TESTS = 'test/**/*.world.test.ts'
 const QUICK_TIMEOUT_MS = 600_000
 const WORLD_TIMEOUT_MS = 3_600_000
@@ -38,9 +39,9 @@ const STEPS: Readonly<Record<string, () => boolean | Promise<boolean>>> = {
     runTool('Linting infra', 'oxlint', '--type-aware', 'infra') &&
     runTool('Checking the format', 'biome', 'format', '.'),
   format: () => runTool('Formatting', 'biome', 'format', '--write', '.'),
-  units: () => runQuickTests('the unit tests', testFiles([UNIT_GROUPS])),
+  units: () => runQuickTests('the unit tests and the end-to-end test', testFiles(UNIT_FILES)),
   slow: () =>
-    runQuickTests('the slower tests', testFiles(['test/**/*.test.ts'], [WORLD_TESTS, UNIT_TESTS, UNIT_GROUPS])),
+    runQuickTests('the slower tests', testFiles(['test/**/*.test.ts'], [WORLD_TESTS, UNIT_TESTS, ...UNIT_FILES])),
   world: runWorldTests,
 }
 

@@ -3,6 +3,7 @@ import { existsSync, readdirSync } from 'node:fs'
 
 const PACKAGES: Record<string, string> = {
   erl: 'erlang-base erlang-ssl erlang-public-key erlang-crypto erlang-asn1 erlang-eunit erlang-tools erlang-dev',
+  eunit: 'erlang-eunit erlang-dev erlang-inets erlang-ssl',
   elixir: 'elixir',
   named: 'bind9',
   nsupdate: 'bind9-dnsutils',
@@ -49,6 +50,7 @@ const SCRIPTS: Record<string, string> = {
 /** How to see what is no program. */
 const PROBES: Record<string, string> = {
   'opentelemetry-proto': "python3 -c 'import opentelemetry.proto'",
+  eunit: "erl -noshell -eval 'halt(length([M || M <- [eunit, httpc, ssl], code:which(M) =:= non_existing]))'",
 }
 
 /**

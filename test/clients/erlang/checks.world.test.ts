@@ -1,33 +1,17 @@
 // Runs the EUnit tests in this directory, and Erlang's static checks on the client's modules.
-import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
-import { globSync, readdirSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { readdirSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'
 import {
   type CompiledClient,
-  compile,
   compileClient,
   missingClient,
   sourcesOf,
 } from '../../peers/erlang/client/erlang-client.ts'
-import { environmentOf, missingReleases, pltOf, releases } from '../../support/otp.ts'
+import { defaultRelease, missingReleases, pltOf, releases } from '../../support/otp.ts'
+import { assertPasses, runEunit } from './checks.ts'
 
-const TESTS = globSync(join(import.meta.dirname, '*_tests.erl'))
 // The release from .ci/otp has Dialyzer, for which Debian needs further packages.
 const DIALYZER_OTP = '29'
-
-/** Asserts that an expression returns `ok` or an empty list. */
-function assertPasses(otp: string, { flags }: CompiledClient, expression: string): void {
-  const program = `case begin ${expression} end of
-    Passed when Passed =:= ok; Passed =:= [] -> halt(0);
-    Failed -> io:format("~tp~n", [Failed]), halt(1)
-  end`
-  const env = { ...environmentOf(otp), ERL_CRASH_DUMP_SECONDS: '0' }
-  const options = { env, cwd: import.meta.dirname, encoding: 'utf8' } as const
-  const { status, stdout, stderr } = spawnSync('erl', ['-noshell', ...flags, '-eval', program], options)
-  assert.equal(status, 0, stdout + stderr)
-}
 
 for (const otp of releases) {
   describe(`the Erlang client on OTP ${otp}`, { skip: missingReleases([otp]) }, () => {
@@ -57,9 +41,7 @@ for (const otp of releases) {
       })
     }
 
-    it('passes its EUnit tests', async () => {
-      await compile(otp, client.directory, ...TESTS)
-      assertPasses(otp, client, `eunit:test([${TESTS.map((file) => basename(file, '.erl')).join()}])`)
-    })
+    // eunit.slow.test.ts has the default release.
+    if (otp !== defaultRelease) it('passes its EUnit tests', () => runEunit(otp, client))
   })
 }

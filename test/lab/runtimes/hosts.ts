@@ -64,7 +64,7 @@ export function hosts(): readonly Host[] {
 /** A tool that npm installs, with what to do if it is missing. */
 export function installed(name: string, program: string): Pick<Host, 'name' | 'program' | 'missing'> {
   if (existsSync(program)) return { name, program, missing: false }
-  const line = `needs ${name}: run ${program.startsWith(PEERS) ? '(cd test/peers && npm ci)' : 'npm test'}`
+  const line = `needs ${name}: run ${program.startsWith(PEERS) ? '(cd test/peers && npm ci)' : 'npm run check'}`
   if (process.env.PEERS === 'required') throw new Error(`PEERS=required, and this run ${line}`)
   return { name, program, missing: line }
 }
