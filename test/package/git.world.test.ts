@@ -96,9 +96,10 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
     for (const manager of [NPM_11, NPM_12]) {
       const name = `with the README's commands, on ${manager.name} with ignore-scripts`
       itInFullRun(name, { skip: missingManagers() }, async (t) => {
-        const commands = blocks(await readDocument('README.md'), 'sh').find((block) => block.includes('npm pack'))
+        const steps = blocks(await readDocument('README.md'), 'sh')
+        const commands = steps.filter((block) => /npm pack|init worker/.test(block)).join('')
         const { directory, shell } = await createProject(t, manager)
-        await shell(commands.replace(/git\+(<.*>|\S+)/, address).replaceAll(/ && npx wrangler \w+/g, ''))
+        await shell(commands.replace(/git\+(<.*>|\S+)/, address).replaceAll(/^.*npx wrangler.*$/gm, ''))
         assert.deepEqual(await readdir(directory), ['package.json', 'rollcall-worker'])
         await checkProject(join(directory, 'rollcall-worker'))
       })

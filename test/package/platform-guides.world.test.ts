@@ -27,9 +27,9 @@ async function blockOf(guide: string, words: string, language = 'sh'): Promise<s
   return blocks(page, language).find((block) => block.includes(words)) ?? assert.fail(`${guide} has no ${words}.`)
 }
 
-/** Takes steps 1 to 4. Each `deploy` serves the project's config with a new registry. */
+/** Takes steps 2 and 3, for Workers and Elixir. Each `deploy` serves the project's config with a new registry. */
 async function followReadme(t: TestContext) {
-  const readme = await readDocument('README.md')
+  const readme = (await readDocument('README.md')).replaceAll('rollcall-serve', 'rollcall-worker')
   const app = await createApp(t)
   const [init] = /rollcall init worker.*/.exec(readme)
   const printed = await shell(`${installed.directory}/node_modules/.bin/${init}`, app)
