@@ -6,7 +6,7 @@ import { it, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
 import { COUNT_NODEDOWN } from '../peers/erlang/erlang.ts'
 import { openCluster } from '../support/cluster.ts'
-import { blocks, PLACEHOLDER } from '../support/documents.ts'
+import { blocks, sectionOf } from '../support/documents.ts'
 import { untilFullMesh } from '../support/full-mesh.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { until } from '../support/until.ts'
@@ -45,23 +45,19 @@ async function writeNode(programs: string, offsetMs: number): Promise<void> {
   })
 }
 
-/** Follows the steps of "A cron job per node" in docs/guides/scheduled.md. */
+/** Follows the steps of "A cron job per node" in docs/guides/scheduled.md, with a registry. */
 export function itFollowsCronGuide({ directory, root, missing }: Installed): void {
   const rollcall = join(directory, 'node_modules/.bin/rollcall')
 
   /** Step 1, with workerd in place of Cloudflare. */
   async function deployFunction(t: TestContext, page: string) {
     const cwd = await mkdtemp(join(directory, 'project-'))
-    const [, token, sha256] = /^token +(\S+)\nsha256 +(\S+)/.exec(await run([rollcall, 'token'], { cwd, bin }))
-    await writeFile(join(cwd, 'rollcall.yaml'), blocks(page, 'yaml')[0].replace(PLACEHOLDER, sha256))
-    const deployGuide = await readFile(join(root, 'docs/guides/function-deploy.md'), 'utf8')
-    const commands = blocks(deployGuide, 'sh').find((text) => text.includes('init worker'))
+    const init = /rollcall (init worker.*) --source/.exec(page)[1]
+    const [, token] = /ROLLCALL_TOKEN=(\S+)/.exec(await run([rollcall, ...init.split(' ')], { cwd, bin }))
+    const [, ttl] = /add `(ttl: .*?)` to the registry/.exec(page)
+    const config = join(cwd, 'rollcall-worker/rollcall.yaml')
+    await writeFile(config, (await readFile(config, 'utf8')).replace(/^( +)store: .*/m, `$&\n$1${ttl}`))
     const [check] = blocks(await readFile(join(root, 'docs/guides/operations.md'), 'utf8'), 'sh')
-    const local = commands
-      .replace(/^npx wrangler .*/gm, '')
-      .replace('npm install', 'true')
-      .replace(/^npx --yes --package \S+ rollcall/m, rollcall)
-    await run(['sh', '-ec', local], { cwd, bin })
     await installProject({ cwd: join(cwd, 'rollcall-worker'), bin })
     // wrangler runs the check in the current directory.
     const before = process.cwd()
@@ -85,8 +81,9 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     timeout: 900_000,
   }, async (t) => {
     const guide = await readFile(join(root, 'docs/guides/scheduled.md'), 'utf8')
-    const [, page = assert.fail('The guide has no such section.')] = guide.split('\n## A cron job per node\n')
-    assert.deepEqual(blocks(await readFile(join(root, 'README.md'), 'utf8'), 'yaml'), [blocks(page, 'yaml')[1]])
+    const page = sectionOf(guide, 'A cron job per node')
+    const [, register] = /add `(register: .*?)` to/.exec(page)
+    const config = blocks(page, 'yaml')[0].replace(/(- function: .*) \}/, `$1, ${register} }`)
     const programs = await mkdtemp(join(directory, 'programs-'))
     const { url, token, check, stop } = await deployFunction(t, page)
     const cluster = await openCluster(t)
@@ -94,13 +91,12 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
 
     /** Steps 2 and 3, with a directory as the machine. */
     async function setUpMachine(name: string) {
-      const [shared, own] = blocks(guide, 'crontab')
-      const crontab = `${own}${shared}`.replace('app@10.0.0.5', name).replace('the-token-of-step-1', token)
+      const crontab = blocks(page, 'crontab')[0].replace('app@10.0.0.5', name).replace('the-token-of-step-1', token)
       const variables = Object.fromEntries([...crontab.matchAll(/^(\w+)=(.*)$/gm)].map(([, ...pair]) => pair))
       const peer = await cluster.boot(name, { client: 'none', cookie: variables.RELEASE_COOKIE })
       const home = await mkdtemp(join(directory, 'machine-'))
       await mkdir(join(home, 'etc/rollcall'), { recursive: true })
-      await writeFile(join(home, 'etc/rollcall/rollcall.yaml'), blocks(page, 'yaml')[1].replace(EXAMPLE_URL, url))
+      await writeFile(join(home, 'etc/rollcall/rollcall.yaml'), config.replace(EXAMPLE_URL, url))
       const PATH = variables.PATH.replace('/usr/local/bin', `${programs}:${dirname(rollcall)}`)
       // What cron sets itself, and the epmd of this test.
       const env = { HOME: home, LOGNAME: 'app', SHELL: '/bin/sh', ERL_EPMD_PORT: String(epmd.port), ...variables, PATH }

@@ -94,7 +94,7 @@ async function startMachines(t: TestContext, { cwd, name, family }: { cwd: strin
 }
 
 describe('Elixir releases form a cluster by following', {
-  skip: missing || missingPrograms('elixir', 'named') || missingNamespaces(),
+  skip: missing || missingPrograms('elixir', 'named', 'curl') || missingNamespaces(),
 }, () => {
   it('docs/guides/fly.md, in a network with only IPv6', async (t) => {
     const page = sectionOf(await guide('docs/guides/fly.md'), 'With a controller')
@@ -167,10 +167,34 @@ describe('Elixir releases form a cluster by following', {
     await ask(own, lineOf(page, /^node_modules\/\.bin\/(rollcall doctor)/m))
   })
 
+  it('docs/guides/scheduled.md, with a job on each machine and a function that queries DNS', async (t) => {
+    const page = await guide('docs/guides/scheduled.md')
+    const cwd = await buildRelease('app')
+    const { own, hosts, start, ask, untilConnected } = await startMachines(t, { cwd, name: 'app', family: 4 })
+    const init = lineOf(page, /^ *(rollcall init worker.*)/m).replace('worker', 'serve')
+    const token = lineOf(await ask(own, init.replace('example.com', 'internal')), /(ROLLCALL_TOKEN=\S+)/)
+    const url = `http://${own.address}:8787`
+    start(own, `rollcall --config rollcall-serve/rollcall.yaml serve --host ${own.address}`)
+    await ask(own, `curl -fsS --retry 120 --retry-delay 1 --retry-connrefused ${url}/healthz`)
+    await writeFile(join(cwd, 'rollcall.yaml'), blocks(page, 'yaml')[0].replace(/https:[^,]+/, url))
+
+    const named = ({ address }: Host) => `RELEASE_DISTRIBUTION=name RELEASE_NODE=app@${address}`
+    const listPeers = (host: Host) => `${named(host)} app/bin/app rpc 'IO.inspect(Node.list())'`
+    for (const host of hosts) start(host, `${named(host)} app/bin/app start`)
+    for (const host of hosts) await until('a lone node', async () => (await ask(host, listPeers(host))) === '[]\n')
+
+    const job = lineOf(blocks(page, 'crontab')[0], /^(?:\* ){5}(.*)/m).replace('/etc/rollcall/', '')
+    for (const host of hosts) {
+      const ownJob = job.replace('$HOME/', `${host.address}-`)
+      assert.equal(await ask(host, `${named(host)} ${token} ${ownJob} 2>&1`), '')
+    }
+    await untilConnected(listPeers)
+  })
+
   it('docs/guides/scheduled.md, with one cron job for default releases', async (t) => {
     const page = await guide('docs/guides/scheduled.md')
     const cwd = await buildRelease('app')
-    const config = blocks(page, 'yaml')[0].replaceAll('vm', 'machine')
+    const config = blocks(sectionOf(page, 'One job for all nodes'), 'yaml')[0].replaceAll('vm', 'machine')
     await writeFile(join(cwd, 'rollcall.yaml'), config)
     const { hosts, start, ask } = await startMachines(t, { cwd, name: 'app', family: 4 })
     for (const host of hosts) start(host, 'app/bin/app start')

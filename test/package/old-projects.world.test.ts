@@ -1,10 +1,11 @@
-// Projects that released versions have written and deployed, upgraded from today's tarball.
+// Projects that released versions have written and deployed, upgraded from today's tarball and rolled back.
 import assert from 'node:assert/strict'
 import { appendFile, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { after, describe, it, type TestContext } from 'node:test'
 import { VERSION } from '../../runtime/version.ts'
 import { directoryWith } from '../cli/set-up.ts'
+import { blocks, readDocument, sectionOf } from '../support/documents.ts'
 import { linesBelow } from '../support/printed-steps.ts'
 import { COMMITS, missingCommit, unpackReleased } from '../support/released-source.ts'
 import { isFull } from '../support/suites.ts'
@@ -14,6 +15,8 @@ import { installPackage } from './installed.ts'
 const USUAL = '0.5.0 worker'
 // These projects have no `hosts`, need manual edits, and keep a Worker's config in wrangler.toml.
 const LEGACY = new Set(['0.3.0', '0.4.0'])
+
+const COMMIT_ALL = 'git add --all && git -c user.name=test -c user.email=test@example.com commit --quiet -m Update'
 
 const installed = await installPackage(dirname(process.execPath))
 after(installed.remove)
@@ -52,6 +55,7 @@ async function upgradeProject(t: TestContext, version: string, host: string): Pr
   const lease = { method: 'PUT', path: `edited/members/${member}`, body: '{"id":"before"}' }
   assert.equal((await (await call(before, token, lease)).json()).ttlMs, 3_600_000)
 
+  await shell(`git init --quiet && ${COMMIT_ALL}`, app)
   const command = `npx --yes --package ${installed.tarball} rollcall init ${host} --upgrade`
   const upgrade = () => shell(command, app, [`TMPDIR=${temporary}`])
   const printed = await upgrade()
@@ -59,9 +63,14 @@ async function upgradeProject(t: TestContext, version: string, host: string): Pr
   assert.match(await readFile(join(project, 'client/src/rollcall.app.src'), 'utf8'), new RegExp(`"${VERSION}"`))
   assert.equal(/^Warnings:\n.*topologies\.edited: without hosts/m.test(printed), isLegacy, printed)
 
-  async function assertServes(commands: readonly string[], cwd: string, caller: string): Promise<void> {
+  async function assertServes(
+    commands: readonly string[],
+    cwd: string,
+    caller: string,
+    wanted = VERSION,
+  ): Promise<void> {
     const [deployed] = await follow(commands, cwd)
-    assert.deepEqual([deployed.name, await versionOf(deployed)], [before.name, VERSION])
+    assert.deepEqual([deployed.name, await versionOf(deployed)], [before.name, wanted])
     const plan = { method: 'POST', path: 'edited/plan', body: '{"self":"shop@10.0.0.1","connected":[]}' }
     const { connect } = await (await call(deployed, caller, plan)).json()
     const { members } = await (await call(deployed, caller, { path: 'edited/members' })).json()
@@ -78,7 +87,14 @@ async function upgradeProject(t: TestContext, version: string, host: string): Pr
   const steps = await shell('node_modules/.bin/rollcall token --name second --verbs read,plan,register', project)
   const [line] = /^ +(- )?\{.*sha256.*\n/m.exec(steps)
   await edit(config, (text) => (isToml ? text.replace('"auth": [\n', `$&${line}`) : text + line))
-  await assertServes(linesBelow(steps, 'Deploy'), project, /^token +(\S+)/m.exec(steps)[1])
+  const [, newToken] = /^token +(\S+)/m.exec(steps)
+  await assertServes(linesBelow(steps, 'Deploy'), project, newToken)
+
+  if (isLegacy) return
+  const [rollBack] = blocks(sectionOf(await readDocument('docs/guides/operations.md'), 'Roll back'), 'sh')
+  await shell(`${COMMIT_ALL}\n${rollBack.replaceAll('worker', host)}`, app, ['COMMIT=HEAD~'])
+  await assertServes(['npm install', ...linesBelow(steps, 'Deploy')], project, newToken, version)
+  assert.match(await readFile(join(project, 'client/src/rollcall.app.src'), 'utf8'), new RegExp(`"${version}"`))
 }
 
 async function addWorkerLines(printed: string, project: string): Promise<void> {
