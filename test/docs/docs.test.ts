@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
+import { existsSync, globSync, readFileSync } from 'node:fs'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { describe, test, type TestContext } from 'node:test'
@@ -56,6 +56,24 @@ describe('the documents', () => {
     })
     assert.deepEqual(
       broken.map(({ from, link }) => `${from}: ${link}`),
+      [],
+    )
+  })
+
+  test('every page that a message, a comment or a deployment file names exists, with its heading', async () => {
+    const all = await documents()
+    const directories = 'agent,beam,cli,clients,core,demo,functions,infra,runtime,scripts,sources'
+    const patterns = [`{${directories}}/**/*.{ts,js,erl,sh,json,yaml,service,conf}`, '*.{yaml,toml}']
+    const files = globSync(patterns, { cwd: ROOT, exclude: ['**/node_modules', '**/dist'] })
+    const mentions = /(?<![\w./-])((?:agent|clients|docs|examples|infra)\/[\w/-]+\.md)(?:#([\w-]+))?/g
+    const links = files.flatMap((file) => [...readFileSync(new URL(file, ROOT), 'utf8').matchAll(mentions)])
+    assert.ok(links.length > 50, `${links.length} links`)
+    const broken = links.filter(([, to, heading]) => {
+      const target = all.find(({ path }) => path === to)
+      return target === undefined || (heading !== undefined && !headingsOf(target.text).includes(heading))
+    })
+    assert.deepEqual(
+      broken.map(([link]) => link),
       [],
     )
   })
