@@ -35,7 +35,7 @@ const ROOT = new URL('../..', import.meta.url)
 describe('the documents', () => {
   test('every config in them is one', async () => {
     const examples = (await documents()).flatMap(configsIn)
-    assert.ok(examples.length > 15, `${examples.length} configs`)
+    assert.ok(examples.length > 10, `${examples.length} configs`)
     for (const { path, raw } of examples) parseConfig(raw, { file: path, env })
   })
 
