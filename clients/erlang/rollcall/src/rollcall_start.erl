@@ -97,7 +97,7 @@ are_dials_over(Peers, #start{timeout = Timeout, changed_at = ChangedAt, plan = P
         _ when Plan =:= none -> Quiet >= Timeout div 5;
         0 -> true;
         %% The remaining nodes are too few to be the cluster.
-        Dials when Dials =< length(Peers) -> Quiet >= min(Timeout div 20, ?MAX_WAIT);
+        Outside when Outside =< length(Peers) -> Quiet >= min(Timeout div 20, ?MAX_WAIT);
         _ -> Quiet >= Timeout div 2
     end.
 

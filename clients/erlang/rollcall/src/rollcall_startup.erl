@@ -57,7 +57,7 @@ is_busy(#startup{phase = out}) ->
 is_busy(#startup{phase = Phase}) ->
     case rollcall_join:progress() of
         joining -> true;
-        Dials -> Dials > 0 andalso Phase =/= joined
+        Outside -> Outside > 0 andalso Phase =/= joined
     end.
 
 -spec note_sync({pid(), {sync, {hangs, Silent :: [node()]} | ended}}, startup()) -> startup().

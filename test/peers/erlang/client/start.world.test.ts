@@ -5,6 +5,7 @@ import { joinReleases } from '../../../support/otp.ts'
 import { soon, until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { type Lab, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
+import { loadChanged } from './erlang-client.ts'
 import { HOLD_LOCK, reconnectDuringSync, SYNCERS } from '../hanging-sync.ts'
 
 const ELECT = 'yes = global:register_name(leader, spawn(timer, sleep, [infinity]))'
@@ -51,6 +52,24 @@ for (const otp of joinReleases) {
       await frozen.kill()
       await untilStatus(added, 'joined', 'true')
       await untilFullMesh([...running, added])
+    })
+
+    it('has not joined with one peer while a node refuses it and the last dial may be refused too', async (t) => {
+      const lab = await openLab(t, otp, { listed: [1, 2, 3, 4], flags: ['-kernel', 'net_setuptime', '120'] })
+      const [, slow] = await Promise.all([lab.boot(1), lab.boot(2)])
+      const [partner, added] = await Promise.all([3, 4].map((number) => lab.boot(number, { cookie: 'another' })))
+      await added.evaluate(`true = net_kernel:connect_node('${partner.node}'), global:sync()`)
+      // The client would otherwise wait a moment for the last dial in any case.
+      await loadChanged(added, 'rollcall_start', ['min(Timeout div 20, ?MAX_WAIT)', '0'])
+      await slow.freeze()
+      const start = seenAtStart(lab, added, `${PATIENT}, join_check => false`)
+      await untilStatus(added, 'troubles', /cookie/)
+      await added.evaluate('erlang:trace_pattern({rollcall_join, progress, 0}, true, [call_count])')
+      const isDecided = `{call_count, Polls} = erlang:trace_info({rollcall_join, progress, 0}, call_count),
+        Polls > 10 orelse maps:get(joined, rollcall:status())`
+      await until('several polls of the dials', async () => (await added.evaluate(isDecided)) === 'true')
+      slow.signal('SIGCONT')
+      assert.deepEqual(await start, { peers: 1, hasLeader: false, joined: false })
     })
 
     it('has not joined while global cannot sync, even after a reconnect, and has once it can', async (t) => {
