@@ -29,7 +29,7 @@ const { root, tarball, missing, remove } = await installPackage(bin)
 const top = await mkdtemp(join(tmpdir(), 'rollcall-examples-'))
 after(() => Promise.all([remove(), rm(top, { recursive: true })]))
 
-const pinned = (alias) => tools.devDependencies[alias].replace('npm:', '')
+const pinned = (alias) => tools.dependencies[alias].replace('npm:', '')
 
 async function install(example, { packages = [], installer = NPM, rollcall = tarball } = {}) {
   const cwd = await mkdtemp(join(top, `${example}-`))

@@ -37,7 +37,7 @@ async function buildRelease(name: string, page?: string, vmArgs = ''): Promise<s
   await mix('release.init')
   if (page !== undefined) {
     const lines = blocks(page, 'sh').filter((block) => /export RELEASE_NODE|ROLLCALL_CONTROLLER/.test(block))
-    const naming = page.includes('/node-names.md)')
+    const naming = page.includes('node-names.md)')
       ? blocks(await guide('docs/guides/node-names.md'), 'eex').slice(1)
       : []
     await copyFile(join(root, 'clients/erlang/rollcall/priv/node-name.sh'), join(cwd, 'rel/node-name.sh'))
