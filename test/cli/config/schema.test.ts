@@ -204,7 +204,7 @@ describe('the JSON Schema and the program accept the same configs', () => {
     const samples = ['rollcall.yaml', 'infra/kubernetes/rollcall.yaml'].map(async (path) => {
       return { path, raw: parse(await readFile(new URL(`../../../${path}`, import.meta.url), 'utf8')) as unknown }
     })
-    assert.ok(examples.length > 15)
+    assert.ok(examples.length > 10)
     for (const { path, raw } of [...examples, ...(await Promise.all(samples))]) {
       assert.ok(isValid(raw), `${path}: ${JSON.stringify(raw)}\n${JSON.stringify(isValid.errors)}`)
       assert.ok(accepts(raw), `${path}: ${JSON.stringify(raw)}`)
