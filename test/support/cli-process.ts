@@ -45,6 +45,9 @@ export interface CliOptions {
   program?: readonly [string, ...string[]]
 }
 
+// These signals do not ask a process to end.
+const KEEP_RUNNING = new Set<unknown>(['SIGHUP', 'SIGUSR2', 'SIGSTOP', 'SIGCONT'])
+
 /** Starts the command line in `cwd`. Of rollcall's variables, its environment has only those in `env`. */
 export function startCli(
   args: readonly string[],
@@ -60,7 +63,7 @@ export function startCli(
   child.on('close', () => running.delete(child))
   const kill = child.kill.bind(child)
   child.kill = (signal) => {
-    setTimeout(() => kill('SIGKILL'), END_MS).unref()
+    if (!KEEP_RUNNING.has(signal)) setTimeout(() => kill('SIGKILL'), END_MS).unref()
     return kill(signal)
   }
   const text = { stdout: '', stderr: '' }

@@ -9,8 +9,6 @@ import { soon, until } from '../../../support/until.ts'
 const APP = fileURLToPath(new URL('controller_app.erl', import.meta.url))
 /** The cookie of the nodes and their controllers. */
 export const COOKIE = 'controlled'
-// Reached only when a test fails.
-const LIMIT_MS = 40_000
 
 /** An event in the log of an agent. */
 export interface Logged {
@@ -151,7 +149,7 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
           const events = controller.events(type)
           return typeof wanted === 'number' ? events[Math.max(events.length, wanted) - 1] : events.find(wanted)
         }
-        await until(`${type} from ${file}`, () => found() !== undefined, { timeoutMs: LIMIT_MS, hint: () => log })
+        await until(`${type} from ${file}`, () => found() !== undefined, { hint: () => log })
         return found() ?? {}
       },
       run: (...args) => startCommand(args, file, options).ended,
@@ -180,7 +178,6 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
     }
     const logs = () => controllers.flatMap((controller) => controller.events()).map((event) => JSON.stringify(event))
     await until(`one mesh of ${names}`, isFullMesh, {
-      timeoutMs: LIMIT_MS,
       hint: () => [...results, ...members.map(({ output }) => output()), ...logs()].join('\n'),
     })
     // Later messages of `global` would connect a node again that has just left.
