@@ -1,6 +1,6 @@
 // node scripts/run.js [--without-tools] [NODE_OPTION...] FILE [ARGUMENT...]
 // Runs a program of this clone, after installing what it needs. The programs in test/ also need the test libraries,
-// and unless they have --without-tools, the large tools such as wrangler and the linter.
+// and unless they have --without-tools, the large tools such as TypeScript, wrangler and the linter.
 import { spawn, spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { constants } from 'node:os'

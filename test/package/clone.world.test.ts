@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
@@ -74,6 +74,25 @@ for (const { version, bin, missing } of [oldestNode(), ...(isFull ? promisedNode
       const printed = await run([join(project, 'node_modules/.bin/rollcall'), '--version'], { cwd: project, bin })
       assert.equal(printed, `${manifest.version}\n`)
       assert.equal(existsSync(join(clone, 'dist')), false)
+    })
+
+    it('npm test installs only what the unit tests need, and a build then installs the rest', async () => {
+      const place = { cwd: join(top, 'tested'), bin }
+      await copyClone(place.cwd)
+      const installed = () =>
+        Object.keys(manifest.devDependencies).filter((name) => existsSync(join(place.cwd, 'node_modules', name)))
+
+      // Without a step, the runner runs no tests.
+      await run(['node', 'scripts/run.js', '--without-tools', 'test/run.ts'], place)
+      assert.deepEqual(installed(), ['esbuild', 'pg'])
+      assert.equal(existsSync(join(place.cwd, 'test/node_modules/wrangler')), false)
+      for (const file of ['package.json', 'package-lock.json']) {
+        const original = new URL(`../../${file}`, import.meta.url)
+        assert.equal(await readFile(join(place.cwd, file), 'utf8'), await readFile(original, 'utf8'))
+      }
+
+      await run(['npm', 'pack', '--dry-run'], place)
+      assert.deepEqual(installed(), Object.keys(manifest.devDependencies))
     })
   })
 }
