@@ -97,7 +97,7 @@ function installAll() {
 
 function installForUnitTests() {
   const packages = Object.entries(UNIT_TEST_PACKAGES).map(([name, version]) => `${name}@${version}`)
-  // --save-prod exempts the named packages from --omit=dev. With --no-save, package.json and the lock file do not change.
+  // --save-prod exempts the named packages from --omit=dev. --no-save keeps package.json and the lock file.
   const flags = `--omit=dev --save-prod ${packages.join(' ')}`
   if (usesLocalNode) installLocalNode(flags)
   else npm(`install --no-save --ignore-scripts ${flags}`, ROOT)
