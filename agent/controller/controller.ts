@@ -11,8 +11,8 @@
 //
 // The controller relies on these undocumented OTP internals. Tests cover them on OTP 25 and 29, and the full run adds 27 and 28.
 // - Every remote call: `erpc:execute_call/4`.
-// - The watcher: `gen:reply/2`, `net_kernel:publish_on_node/1`, and that `kernel_safe_sup` stops before the
-//   distribution.
+// - The watcher: `gen:reply/2`, `net_kernel:publish_on_node/1`, and that `kernel_sup` starts `kernel_safe_sup` and
+//   stops it before the distribution.
 // - The check that a node responds: `net_kernel`'s `is_auth` request.
 // - The probe: `auth:get_cookie/1`, `net_kernel:allowed/0`, `connecttime/0` and `epmd_module/0`, the `ssl_dist_opts` table, and the `erl_dist` TLS option.
 // - The probe's fallback, and closing stale connections through a member: `net_kernel:hidden_connect_node/1`.

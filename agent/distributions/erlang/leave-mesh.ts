@@ -9,6 +9,7 @@ import type { Clock } from '../../../runtime/clock.ts'
 import { MAX_RECONNECTS } from '../../state/reconnects.ts'
 import { AGENT_PROCESS } from './leave-notices.ts'
 import { namesOf } from './peer-links.ts'
+import { isStopping } from './shutdown.ts'
 
 // Longer than the few milliseconds that `global` needs to reconnect nodes that it has just disconnected.
 const RECONNECT_WAIT_MS = 100
@@ -82,8 +83,7 @@ export async function refuseIfHasAgent(connection: Connection, signal: AbortSign
 
 /** Throws `node_stopping` if the node is shutting down. It may need its peers to hand over its work. */
 export async function refuseIfStopping(connection: Connection, signal?: AbortSignal): Promise<void> {
-  const status = await call(connection, 'init', 'get_status', [], { signal })
-  if (!isTuple(status, 2) || !isAtom(status.elements[0], 'stopping')) return
+  if (!(await isStopping(connection, signal))) return
   throw new RollcallError('node_stopping', `${connection.peer} is shutting down, and keeps its peers until it ends.`)
 }
 
