@@ -12,7 +12,7 @@ import { isFull } from '../support/suites.ts'
 import { call, missingHost, openAccount, shell, versionOf } from './cloud-account.ts'
 import { installPackage } from './installed.ts'
 
-const USUAL = '0.5.0 worker'
+const USUAL = '0.6.0 worker'
 // These projects have no `hosts`, need manual edits, and keep a Worker's config in wrangler.toml.
 const LEGACY = new Set(['0.3.0', '0.4.0'])
 

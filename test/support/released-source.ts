@@ -10,7 +10,7 @@ import { missingPrograms } from './programs.ts'
 const ROOT = join(import.meta.dirname, '../..')
 
 /** The commit of each release whose client or projects are tested. */
-export const COMMITS = { '0.3.0': '9a30122', '0.4.0': '220421c', '0.5.0': '98eb05f' }
+export const COMMITS = { '0.3.0': '9a30122', '0.4.0': '220421c', '0.5.0': '98eb05f', '0.6.0': 'f39a433' }
 
 /** Whether to skip a test that needs this commit, as {@link missingPrograms}. */
 export function missingCommit(commit: string): string | false {

@@ -25,6 +25,7 @@ export const REGISTRATIONS: readonly object[] = [
     ...[{}, { '': '' }, { constructor: 'x' }, { 'a b': '{{7}}\n$X' }, { long: 'x'.repeat(1_024) }].map((meta) => ({
       meta,
     })),
+    ...[true, false].map((connectionless) => ({ connectionless })),
     { unknown: true },
     ...[null, 'x', {}, { version: '', connected: 0 }, { version: 'ü', connected: 2, expected: 1, unknown: true }].map(
       (report) => ({ report }),
