@@ -2,6 +2,7 @@
 // clock, timer, network or Node.js API, so it runs in any JavaScript runtime. Start reading at plan/plan.ts.
 import type { Plan, PlanInput, PlanTopology } from './plan/types.ts'
 import { checkArguments } from './plan/arguments.ts'
+import { checkInput } from './plan/input-check.ts'
 import { plan as computePlan } from './plan/plan.ts'
 import type { PolicyInput } from './model/policy.ts'
 import type { State } from './plan/state.ts'
@@ -34,7 +35,7 @@ export type { CallerInput as PlanInput, CallerTopology as PlanTopology }
  * Computes which nodes to connect to and which to disconnect from, with a reason for each. Pure: the same input gives the same output.
  * Pass the returned `state` to the next call, and `undefined` or `null` to the first. docs/removal.md has the rules.
  * Throws `usage` for an argument that it cannot work with, and `plan_contradiction` if the plan violates an invariant.
- * The caller then keeps its old state and changes nothing.
+ * The caller then keeps its old state and changes nothing. Other invalid input causes an `input_invalid` event.
  *
  * @example
  * import { defaultPolicy, plan, up } from 'rollcall/core'
@@ -48,7 +49,9 @@ export type { CallerInput as PlanInput, CallerTopology as PlanTopology }
  */
 export function plan(before: State | null | undefined, input: CallerInput): Plan {
   try {
-    return computePlan(before ?? undefined, input as PlanInput)
+    const checked = checkInput(input as PlanInput)
+    const result = computePlan(before ?? undefined, checked.input)
+    return { ...result, events: [...checked.events, ...result.events] }
   } catch (error) {
     checkArguments(before, input as PlanInput)
     throw error
