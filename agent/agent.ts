@@ -8,6 +8,7 @@ import { type Config, controllerOf } from '../core/config/config.ts'
 import { describeError, RollcallError } from '../core/common/error.ts'
 import { joinMessages } from '../core/common/excerpt.ts'
 import { emptyState } from '../core/plan/state.ts'
+import { logFailure } from '../runtime/guards.ts'
 import { withCookieOrigin } from './config/cookie-origin.ts'
 import { CONTROLLER_STAYS } from './config/node-name.ts'
 import { securityWarningsOf } from './config/security-warnings.ts'
@@ -122,7 +123,8 @@ export function assembleAgent(config: Config, seams: HostSeams): AssembledAgent 
       if (health !== undefined) tasks.push(health.closed)
       const exporting =
         seams.exportView?.(view, { signal, log }) ?? seams.exportMetrics?.({ view: publicViewOf(view), signal, log })
-      if (exporting !== undefined) tasks.push(exporting)
+      if (exporting !== undefined)
+        tasks.push(logFailure(() => exporting, log, 'metrics export failed, and has stopped'))
       if (config.agent.listen !== undefined || (seams.exportView ?? seams.exportMetrics) !== undefined)
         tasks.push(view.survey.run())
       watches = watchSources(sources, running)

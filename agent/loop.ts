@@ -3,7 +3,8 @@ import { type Config, controllerOf, nameRuleOf } from '../core/config/config.ts'
 import { RollcallError } from '../core/common/error.ts'
 import type { NodeName } from '../core/model/node-name.ts'
 import { plan } from '../core/plan/plan.ts'
-import { type Clock, systemClock } from '../runtime/clock.ts'
+import type { Clock } from '../runtime/clock.ts'
+import { guardClock, guardLog } from '../runtime/guards.ts'
 import type { Log } from '../runtime/log.ts'
 import { requireModernRuntime } from '../runtime/require-runtime.ts'
 import { roleFor } from './distributions/adapter.ts'
@@ -49,12 +50,12 @@ export interface AgentLoop {
 export function assembleLoop(initial: Config, seams: HostSeams): AgentLoop {
   requireModernRuntime('rollcall/agent')
   let config = initial
-  const { clock = systemClock } = seams
+  const clock = guardClock(seams.clock)
   const role = roleFor(config, seams)
   const names = seams.distribution?.names ?? nameRuleOf(config)
   const shutdown = new AbortController()
   const { signal } = shutdown
-  const log = seams.log ?? createLog(config.log.level)
+  const log = guardLog(seams.log ?? createLog(config.log.level))
   const events = createEvents(() => log, clock.now)
   const runner = createRunner(config, { role, plan: seams.plan ?? plan, names, clock, signal, events })
   const { state, snapshot } = runner

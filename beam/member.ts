@@ -6,8 +6,9 @@ import { describeError, RollcallError } from '../core/common/error.ts'
 import type { WithAdded } from '../core/common/added.ts'
 import { basenameOf, hostOf, type NodeName } from '../core/model/node-name.ts'
 import { requireModernRuntime } from '../runtime/require-runtime.ts'
+import { guardClock, guardLog } from '../runtime/guards.ts'
 import type { Log } from '../runtime/log.ts'
-import { type Clock, systemClock } from '../runtime/clock.ts'
+import type { Clock } from '../runtime/clock.ts'
 import { emitEvent } from '../runtime/emit-event.ts'
 import type { CallOptions } from './request.ts'
 import type { ConnectionOptions } from './connection.ts'
@@ -165,7 +166,9 @@ const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }
  */
 export async function startMember(options: MemberOptions): Promise<StartedMember> {
   requireModernRuntime('rollcall/beam')
-  const { name, log = SILENT, clock = systemClock, hidden = true, stepTimeoutMs } = options
+  const { name, hidden = true, stepTimeoutMs } = options
+  const log = guardLog(options.log ?? SILENT)
+  const clock = guardClock(options.clock)
   const ending = new AbortController()
   const self = createNode(name, { hidden })
   const listeners = new Set<(change: { node: NodeName; up: boolean }) => void>()

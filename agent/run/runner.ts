@@ -4,6 +4,7 @@ import { describeError } from '../../core/common/error.ts'
 import type { Config } from '../../core/config/config.ts'
 import { type Clock, yieldToLoop } from '../../runtime/clock.ts'
 import { emitEvent } from '../../runtime/emit-event.ts'
+import { logFailure } from '../../runtime/guards.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import type { NodeDriver } from '../distributions/driver.ts'
 import type { Events } from './events.ts'
@@ -126,7 +127,7 @@ export function createRunner(initial: Config, { clock, signal, events, ...settin
         return whenEnded(leave, (failure) => post({ type: 'left', failure }))
       }
       case 'stay':
-        return void nodeDriver(opened).stay()
+        return void logFailure(() => nodeDriver(opened).stay(), log, "the distribution's stay() failed")
       case 'restart_sources':
         for (const { leave, restart } of sources) if (leave !== undefined) void restart()
         return
@@ -135,7 +136,7 @@ export function createRunner(initial: Config, { clock, signal, events, ...settin
       case 'continue':
         return post({ type: 'continue' })
       case 'planned':
-        driver.track(effect.members)
+        void logFailure(() => driver.track(effect.members), log, "the distribution's notePlan() failed")
         return writer?.offer(effect.state, [...state.warnings.deferred.values()])
       case 'warn':
         return log.warn(effect.fields, effect.message)

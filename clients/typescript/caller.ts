@@ -6,14 +6,16 @@ import { RollcallError } from '../../core/common/error.ts'
 import { factOf, firstLine } from '../../core/common/excerpt.ts'
 import { parseJson } from '../../core/common/json.ts'
 import { SCOPE_ADVICE } from '../../core/config/scopes.ts'
-import { type Clock, systemClock } from '../../runtime/clock.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import { guardClock } from '../../runtime/guards.ts'
 import { type HttpResponse, jsonOf, refusal, send } from '../../runtime/http/request.ts'
+import { withDeadline } from '../../runtime/with-timeout.ts'
 
 /** How to call a function. */
 export interface CallerOptions {
   /** @default no token: the function must have `auth: none` */
   readonly token?: string | undefined
-  /** Returns the token for each request, instead of `token`. */
+  /** Returns the token for each request, instead of `token`. It may take twice as long as a response. */
   readonly readToken?: (() => Promise<string>) | undefined
   /**
    * How long a response may take, in ms, in addition to `waitMs`.
@@ -51,6 +53,8 @@ interface ApiRequest {
 export type Caller = (request: ApiRequest, options: RequestOptions) => Promise<HttpResponse>
 
 const TIMEOUT_MS = 5_000
+// `readToken` may have to log in first. With 10 s, a renewal and its retry still fit into a lease of 30 s.
+const TOKEN_TIMEOUTS = 2
 const RETRIES = 2
 // Retries are for a lost packet or an instance that is starting. Both pass within a second.
 const BACKOFF = { baseMs: 500, maxMs: 5_000 }
@@ -94,7 +98,8 @@ export function topologyUrl({ url, topology }: { url: string; topology: string }
 
 /** Creates a caller, which retries transient failures and honours `Retry-After`. */
 export function createCaller(options: CallerOptions): Caller {
-  const { readToken, clock = systemClock, retries = RETRIES, timeoutMs = TIMEOUT_MS } = options
+  const { readToken, retries = RETRIES, timeoutMs = TIMEOUT_MS } = options
+  const clock = guardClock(options.clock)
   // A browser's fetch fails if it is called as a method of another object.
   const fetchImpl: typeof fetch = options.fetch ?? ((...given) => fetch(...given))
   // The token is sent in a second header only after a proxy has replaced the first: many access logs redact
@@ -124,7 +129,8 @@ export function createCaller(options: CallerOptions): Caller {
   ): Promise<{ response: HttpResponse } | { error: RollcallError; isTransient: boolean }> {
     const { path, query = '', waitMs = 0, headers, ...request } = given
     try {
-      const token = readToken ? await readToken() : options.token
+      const deadline = { ms: TOKEN_TIMEOUTS * timeoutMs, signal, clock, expected: 'readToken' }
+      const token = readToken ? await withDeadline(() => readToken(), deadline) : options.token
       const authorization = token !== undefined && { Authorization: `Bearer ${token}` }
       const second = token !== undefined && isAuthorizationReplaced && { 'Rollcall-Token': token }
       const response = await send(

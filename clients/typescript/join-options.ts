@@ -22,7 +22,7 @@ export interface JoinOptions extends Pick<CallerOptions, 'token' | 'readToken' |
   readonly meta?: Readonly<Record<string, string>> | undefined
   /** Called with the first peers just after `join` has resolved, and then on each change. Its errors are logged. */
   readonly onChange?: ((peers: Peer[], change: PeerChange) => unknown) | undefined
-  /** A logger like pino. @default console.warn */
+  /** A logger like pino. If it throws or lacks a method, the console gets those lines. @default console.warn */
   readonly log?: Log | undefined
 }
 

@@ -4,7 +4,8 @@
 import { AnyCodeError, describeError, RollcallError } from '../../core/common/error.ts'
 import { printable } from '../../core/common/excerpt.ts'
 import { describeOutsideHosts, findOutside } from '../../core/model/outside-hosts.ts'
-import { backgroundClock, systemClock } from '../../runtime/clock.ts'
+import { backgroundClock } from '../../runtime/clock.ts'
+import { guardClock, guardLog, logFailure } from '../../runtime/guards.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { createClient, type Listing, type Registered, type Registration, type RequestOptions } from './client.ts'
@@ -39,7 +40,8 @@ const CONSOLE_LOG: Log = { debug() {}, info: print, warn: print, error: print }
  * await cluster.leave()
  */
 export async function join(options: JoinOptions): Promise<Cluster> {
-  const { onChange, log = CONSOLE_LOG, clock = backgroundClock } = options
+  const { onChange } = options
+  const log = guardLog(options.log ?? CONSOLE_LOG)
   const clientOptions = clientOptionsOf(options)
   if (clientOptions === undefined) {
     log.warn({}, 'no url is set, so this service runs alone')
@@ -47,6 +49,9 @@ export async function join(options: JoinOptions): Promise<Cluster> {
   }
   const { name: self, address, meta } = selfOf(options)
   for (const key of unknownOptionsOf(options)) log.warn({}, `join ignores the unknown option ${key}`)
+  // While the caller awaits `join` or `leave`, the process must stay alive.
+  const foreground = guardClock(options.clock)
+  const clock = options.clock ? foreground : backgroundClock
   // The lease keeper retries a renewal itself, but not the leave notice.
   const client = createClient({ ...clientOptions, clock, retries: 0 })
   const leaveClient = createClient({ ...clientOptions, clock })
@@ -64,8 +69,6 @@ export async function join(options: JoinOptions): Promise<Cluster> {
     clock,
     log,
   })
-  // While the caller awaits `join` or `leave`, the process must stay alive.
-  const foreground = options.clock ?? systemClock
   const starting = new AbortController()
   const running = new AbortController()
   const started = foreground.sleep(START_MS, starting.signal)
@@ -118,11 +121,7 @@ export async function join(options: JoinOptions): Promise<Cluster> {
 
   async function notify(peers: Peer[], change: PeerChange): Promise<void> {
     await returned
-    try {
-      if (!running.signal.aborted) await onChange?.(peers, change)
-    } catch (err) {
-      log.error({ err }, 'the onChange handler failed')
-    }
+    if (!running.signal.aborted) await logFailure(() => onChange?.(peers, change), log, 'the onChange handler failed')
   }
 
   async function leave(): Promise<void> {

@@ -1,6 +1,6 @@
 // The error type of rollcall, and its form as plain data. This directory holds the small helpers that every layer uses; it imports no other.
 import type { DialErrorCode, ErrorCode } from './error-code.ts'
-import { hideCredentials } from './excerpt.ts'
+import { excerpt, hideCredentials } from './excerpt.ts'
 
 export type { DialErrorCode, ErrorCode }
 
@@ -56,9 +56,16 @@ export type AnyCodeError = RollcallError
  * describeError(new Error('boom')) // { code: 'internal', message: 'boom' }
  */
 export function describeError(error: unknown): ErrorInfo & { retryAfterMs?: number } {
-  if (!(error instanceof RollcallError)) {
-    return describeError(new RollcallError('internal', error instanceof Error ? error.message : String(error)))
-  }
+  if (!(error instanceof RollcallError)) return describeError(new RollcallError('internal', messageOf(error)))
   const { code, message, retryAfterMs } = error
   return { code, message, ...(retryAfterMs !== undefined && { retryAfterMs }) }
+}
+
+function messageOf(thrown: unknown): string {
+  try {
+    return String(thrown instanceof Error ? thrown.message : thrown)
+  } catch {
+    // An object without a prototype cannot be converted to a string.
+    return excerpt(thrown)
+  }
 }

@@ -3,6 +3,7 @@
 import { RollcallError } from '../../core/common/error.ts'
 import type { FunctionConfig } from '../../core/config/function-config.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
+import { guardLog } from '../../runtime/guards.ts'
 import type { Log } from '../../runtime/log.ts'
 import { buildApp, buildReadOnlyApp } from '../api/app.ts'
 import type { RegistryAppOptions } from '../api/registry-app.ts'
@@ -71,7 +72,7 @@ export function createReadOnlyApp(options: Omit<ConfigWithLoaders, keyof Registr
 function build(buildRoutes: typeof buildApp, given: ConfigWithLoaders): DiscoveryApp {
   requireParsed(given)
   const { log = { level: 'info' } } = given
-  const options = { ...given, log: isLog(log) ? log : createConsoleLog(log.level) }
+  const options = { ...given, log: isLog(log) ? guardLog(log) : createConsoleLog(log.level) }
   // `pageRoutes` is recognized by a file of the page. Importing it would add the page to every bundle.
   const hasPage = options.routes?.['/status.css'] !== undefined
   return withMountableRoutes(buildRoutes(toHostOptions(options)), { hasPage, hasCors: options.cors !== undefined })
@@ -85,7 +86,8 @@ function requireParsed({ topologies }: ConfigWithLoaders): void {
   throw new RollcallError('config', `The config of the discovery function is not parsed. ${advice}`)
 }
 
-/** A logger such as pino has a `level` too. */
+/** A logger such as pino has a `level` too. A function, or a logger without `info`, is no config either. */
 function isLog(log: Log | FunctionConfig['log']): log is Log {
-  return typeof (log as Log).info === 'function'
+  const { info, warn } = log as Partial<Log>
+  return [log, info, warn].some((each) => typeof each === 'function')
 }

@@ -7,6 +7,7 @@ import type { HostPort } from '../../core/common/host-port.ts'
 import type { FunctionConfig } from '../../core/config/function-config.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
 import { requireModernRuntime } from '../../runtime/require-runtime.ts'
+import { guardLog } from '../../runtime/guards.ts'
 import type { Log } from '../../runtime/log.ts'
 import { createSqliteStores, type SqliteStores } from '../stores/sqlite.ts'
 import { createReloadableApp, type ReloadableApp } from './reloadable-app.ts'
@@ -59,7 +60,7 @@ export async function startServer(options: ServeOptions): Promise<ReloadableServ
 
 async function start(options: ServeOptions, sqlite: SqliteStores): Promise<ReloadableServer> {
   const { config, port = 8787, host = '127.0.0.1', requestTimeoutMs = REQUEST_TIMEOUT_MS } = options
-  const { log = createConsoleLog(config.log.level) } = options
+  const log = guardLog(options.log ?? createConsoleLog(config.log.level))
   const app = createReloadableApp(config, { host, log, sqlite })
   // A client that sends too slowly occupies a connection. By default Node looks for such clients only every 30 s.
   const serverOptions = {

@@ -1,5 +1,5 @@
 // Turns network and TLS failures into errors with stable codes, and names the proxy in them, because the proxy may be what failed.
-import { type ErrorCode, RollcallError } from '../../core/common/error.ts'
+import { describeError, type ErrorCode, RollcallError } from '../../core/common/error.ts'
 import { firstLine, joinMessages } from '../../core/common/excerpt.ts'
 import { withoutSecrets } from '../../core/schema/redact.ts'
 import type { Proxy, ProxyFetch } from './proxy.ts'
@@ -16,7 +16,7 @@ export interface NetworkErrorOptions {
 
 interface TlsFailure {
   readonly code?: string
-  readonly message: string
+  readonly message?: string
   /** Only set if the certificate is for another host. */
   readonly cert?: { readonly subjectaltname?: string }
 }
@@ -63,7 +63,9 @@ export function networkError(
   { server, advice = ADVICE, secrets = [] }: NetworkErrorOptions,
 ): RollcallError {
   // The error of fetch itself only says that it failed; its cause says why.
-  const { code = '', message, cert } = ((cause as Error).cause ?? cause) as TlsFailure
+  const failure = (cause as Error | undefined)?.cause ?? cause
+  // A program's own fetch may reject with anything.
+  const { code = '', message = describeError(failure).message, cert } = (failure ?? {}) as TlsFailure
   const fail = (kind: ErrorCode, reason: string, next: string) =>
     new RollcallError(kind, `Cannot reach ${server} (${reason}). ${next}`, { cause })
   if (code === EXPIRED) return fail('tls_expired', 'certificate expired', 'Renew it, or correct the local clock.')

@@ -1,0 +1,69 @@
+// Every entry of the package that takes a logger. test/clients/typescript/faulty-options.test.ts has `join`.
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { createAgent } from '../../agent/index.ts'
+import { startMember } from '../../beam/index.ts'
+import { parseConfig } from '../../core/index.ts'
+import { createApp } from '../../functions/index.ts'
+import { serve } from '../../functions/node.ts'
+import { guardLog } from '../../runtime/guards.ts'
+import { createFakeMesh } from '../support/fakes.ts'
+import { freePort } from '../support/free-ports.ts'
+import { createMemoryLog } from '../support/scripted.ts'
+import { until } from '../support/until.ts'
+
+const [SELF, PEER] = ['a@127.0.0.1', 'b@127.0.0.1']
+const topologies = { web: { sources: [{ static: { nodes: [SELF, PEER] } }] } }
+const config = parseConfig({ node: SELF, topologies, auth: 'none' })
+const fail = () => assert.fail('broken')
+
+async function connectsPeer(t, seams, change = {}) {
+  const distribution = Object.assign(createFakeMesh(SELF), change)
+  const agent = createAgent(config, { distribution, ...seams })
+  t.after(() => agent.stop())
+  await agent.start()
+  await until('the connection', async () => (await distribution.list()).includes(PEER))
+  await agent.stop()
+}
+
+const ENTRIES = {
+  createAgent: (t, log) => connectsPeer(t, { log }),
+  async createApp(_t, log) {
+    assert.equal((await createApp({ ...config, log }).request('/v1/topologies/web/members')).status, 200)
+  },
+  async serve(_t, log) {
+    await (await serve({ config, log, port: await freePort() })).close()
+  },
+  async startMember(_t, log) {
+    await (await startMember({ name: SELF, cookie: 'secret', port: await freePort(), log })).stop()
+  },
+}
+
+describe('a faulty logger', () => {
+  for (const [entry, use] of Object.entries(ENTRIES)) {
+    it(`does not stop ${entry}, which says so once`, async (t) => {
+      for (const log of [() => {}, { debug: fail, info: fail, warn: fail, error: fail }]) {
+        const { mock } = t.mock.method(console, 'warn', () => {})
+        await use(t, log)
+        assert.equal(mock.calls.filter((call) => call.arguments[1].startsWith('the log option')).length, 1)
+        mock.restore()
+      }
+    })
+  }
+})
+
+it('a guarded logger keeps its other members, and the methods that it gets later', () => {
+  const given = { ...createMemoryLog(), child: () => 'child' }
+  const log = guardLog(given)
+  given.info = function () {
+    return this
+  }
+  assert.deepEqual([log.child(), log.info({}, 'line') === given], ['child', true])
+})
+
+it("an agent logs the errors of a program's exportMetrics and notePlan, and goes on", async (t) => {
+  const log = createMemoryLog()
+  await connectsPeer(t, { log, exportMetrics: async () => fail() }, { notePlan: fail })
+  const errors = new Set(log.lines.filter(({ level }) => level === 'error').map(({ message }) => message))
+  assert.deepEqual(errors, new Set(['metrics export failed, and has stopped', "the distribution's notePlan() failed"]))
+})
