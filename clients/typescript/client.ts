@@ -6,6 +6,7 @@ import { excerpt, firstLine } from '../../core/common/excerpt.ts'
 import type { DuplicateNotice } from '../../core/health/claimants.ts'
 import type { HealthReport } from '../../core/health/report.ts'
 import { type Member, mergeMembers } from '../../core/model/member.ts'
+import { MAX_REGISTRATION_BYTES } from '../../core/model/member-schema.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { newestIncarnations } from '../../core/sources/newest-incarnation.ts'
 import {
@@ -134,8 +135,6 @@ interface CachedListing {
 }
 
 const MAX_WAIT_MS = 30_000
-// Before 0.4.0, this limit covers the report too.
-const MAX_REGISTRATION_BYTES = 4_096
 
 /**
  * Creates a client for one topology of a deployed function. Its calls reject with the function's error code, or with `http_<status>`,
@@ -216,7 +215,7 @@ export function createClient(options: ClientOptions): Client {
   }
 }
 
-/** Shortens the report until the body fits. Otherwise an older function would refuse the whole registration. */
+/** Shortens the report until the body fits. Before 0.4.0, a function's limit covers the report too. */
 function registrationBody(registration: Omit<Registration, 'node'>): string {
   const { report, ...rest } = registration
   const body = JSON.stringify(registration)

@@ -4,11 +4,11 @@
 import { MIN_TTL_MS } from '../../core/api/lease.ts'
 import { MAX_DETAILED_MEMBERS } from '../../core/health/health.ts'
 import { MAX_DISCONNECT_REASONS, MAX_MISSING, MAX_TEXT_LENGTH } from '../../core/health/report.ts'
+import { MAX_REGISTRATION_BYTES } from '../../core/model/member-schema.ts'
 import { LARGE_BYTES, MAX_BODY_BYTES } from '../http/json-body.ts'
 import { CALLER, MAX_WAITING, MAX_WAITING_BYTES, UNAUTHENTICATED } from '../http/rate-limit.ts'
 import { MAX_REGISTERED_BYTES } from '../registry/quota.ts'
 import { MAX_WAIT_MS } from './registry-app.ts'
-import { MAX_REGISTRATION_BYTES } from './registry-routes.ts'
 
 /** Each limit as a paragraph, which also says what happens beyond it. */
 export const LIMITS = {

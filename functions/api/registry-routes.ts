@@ -1,7 +1,7 @@
 // `PUT` and `DELETE` on a member: a node registers, renews its lease and deregisters. A change goes to the store first and then straight into
 // the cache, so the response and all open long polls see it without another query.
 import * as z from 'zod/mini'
-import { memberSchema } from '../../core/model/member-schema.ts'
+import { MAX_REGISTRATION_BYTES, memberSchema } from '../../core/model/member-schema.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import {
   type Authorized,
@@ -61,11 +61,6 @@ export const registrationSchema = z.object({
   report: z.optional(z.unknown()),
 })
 
-/**
- * The size limit of a registration without its report. Enough for an id, an address and some labels, and a client can
- * still read a list of 10,000.
- */
-export const MAX_REGISTRATION_BYTES = 4_096
 const BODY = {
   shape: '{ id, ttlMs?, status?, address?, meta?, connectionless?, report? }',
   maxBytes: MAX_BODY_BYTES,

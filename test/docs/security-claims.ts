@@ -24,7 +24,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     {
       text: '4,096 bytes per registration, without its report',
       name: 'MAX_REGISTRATION_BYTES',
-      file: 'functions/api/registry-routes.ts',
+      file: 'core/model/member-schema.ts',
       test: 'test/functions/registry/registry.slow.test.ts',
     },
   ],
