@@ -12,6 +12,7 @@ import { createClient, type Listing, type Registered, type Registration, type Re
 import { clientOptionsOf, type JoinOptions, selfOf, unknownOptionsOf } from './join-options.ts'
 import { createLeaseKeeper } from './lease.ts'
 import { nextPeers, type Peer, type PeerChange, peersMissingFrom, type TrackedPeer } from './peer-list.ts'
+import { workerGroupOf } from './worker-group.ts'
 
 /** A service's view of its cluster. */
 export interface Cluster {
@@ -56,6 +57,7 @@ export async function join(options: JoinOptions): Promise<Cluster> {
   const client = createClient({ ...clientOptions, clock, retries: 0 })
   const leaveClient = createClient({ ...clientOptions, clock })
   const id = crypto.randomUUID()
+  const workerGroup = workerGroupOf(address)
   const lease = createLeaseKeeper({
     client: { register, leave: (own, rest) => leaveClient.leave(own, rest) },
     source: 'function',
@@ -88,7 +90,7 @@ export async function join(options: JoinOptions): Promise<Cluster> {
 
   async function register(own: Omit<Registration, 'status'>, { signal }: RequestOptions): Promise<Registered> {
     try {
-      const registered = await client.register({ ...own, connectionless: true }, { signal, members: true })
+      const registered = await client.register({ ...own, connectionless: true, workerGroup }, { signal, members: true })
       // The list is absent if a proxy has dropped the Prefer header, or if the token may not read it.
       receive(registered.listing ?? (await client.members({ signal })))
       return registered

@@ -36,6 +36,8 @@ export interface Claim {
   readonly report?: HealthReport | undefined
   /** The node keeps no connections to its peers, so it has nothing to report. */
   readonly connectionless?: boolean | undefined
+  /** The same for all worker processes of one service: see workers.ts. */
+  readonly workerGroup?: string | undefined
 }
 
 /** What a store keeps about one node, as plain JSON. */
@@ -58,6 +60,15 @@ export interface Lease {
   readonly connectionless?: true | undefined
   /** Present while more than one id has recently registered under this name. Versions before 0.5.0 ignore it. */
   readonly claimants?: readonly Claimant[] | undefined
+  /** The worker processes under this name, oldest first: see workers.ts. Versions before 0.7.0 ignore it. */
+  readonly workers?: readonly Worker[] | undefined
+}
+
+/** One worker process of a service, as plain JSON. It expires like a lease. */
+export interface Worker extends Pick<Lease, 'expiresAt' | 'extendedMs'> {
+  readonly id: string
+  readonly group: string
+  readonly status: Member['status'] | 'left'
 }
 
 /** What a store keeps about its own time, as plain JSON. Leases run only while nodes can reach the registry to renew them. */
@@ -105,12 +116,7 @@ export function claim(given: Claim, current: Lease | undefined, at: RegistryInst
   const { node, id, status, report } = given
   const ttlMs = Math.max(MIN_TTL_MS, Math.min(given.ttlMs ?? at.ttlMs, at.ttlMs))
   const alive = current !== undefined && remainingMs(current, at) > 0 ? current : undefined
-  if (alive?.left === true && alive.member.id === id) {
-    throw new RollcallError(
-      'left',
-      `${node} has already deregistered with this id. Use a new id each time the node starts.`,
-    )
-  }
+  if (alive?.left === true && alive.member.id === id) throw alreadyLeft(node)
   const held = alive?.left ? undefined : alive
   const isReplaced = status === 'replaced'
   if (held && isReplaced && !areComparable(held.member.id, id)) return { ttlMs }
@@ -128,6 +134,12 @@ export function claim(given: Claim, current: Lease | undefined, at: RegistryInst
   const clock = advance(at)
   const lease = withClaimants({ ...content, ttlMs, expiresAt: at.now + ttlMs, extendedMs: clock.extendedMs }, claimants)
   return { ttlMs, write: { lease, clock }, ...(duplicate && { duplicate }) }
+}
+
+/** The error for a claim with an id that has deregistered. */
+export function alreadyLeft(node: NodeName): RollcallError {
+  const message = `${node} has already deregistered with this id. Use a new id each time the node starts.`
+  return new RollcallError('left', message)
 }
 
 /** A skipped renewal at most doubles the time between two writes, which must stay below half a TTL: see `isIdle`. */
@@ -252,7 +264,7 @@ export function outcomeAt(at: RegistryInstant): RegistryOutcome {
 }
 
 /** The remaining time of a lease in ms; 0 or less if it has expired. An expired lease stays expired until its node registers again. */
-export function remainingMs(lease: Lease, at: RegistryInstant): number {
+export function remainingMs(lease: Pick<Lease, 'expiresAt' | 'extendedMs'>, at: RegistryInstant): number {
   const extendedMs = extendedMsAt(at) - lease.extendedMs
   // If nodes renew too rarely, each renewal extends all leases. The leases of stopped nodes must still expire.
   const left = lease.expiresAt + Math.min(extendedMs, at.ttlMs) - at.now
@@ -297,7 +309,7 @@ function endedByAt(at: RegistryInstant): number | undefined {
  * the system clock was ahead and was set back, leases are shortened by the same amount. Otherwise they would last until the clock reaches the
  * wrong time again.
  */
-function extendedMsAt(at: RegistryInstant): number {
+export function extendedMsAt(at: RegistryInstant): number {
   return at.clock.extendedMs + (isIdle(at) ? Math.min(at.now - at.clock.lastWriteAt, at.ttlMs) : 0)
 }
 

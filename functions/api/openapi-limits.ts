@@ -2,6 +2,7 @@
 // keyword for a size in bytes or a rate. A value that the function truncates or clamps gets no keyword either, because
 // a generated client or a gateway would then refuse a request that the function accepts.
 import { MIN_TTL_MS } from '../../core/api/lease.ts'
+import { MAX_WORKERS } from '../../core/api/workers.ts'
 import { MAX_DETAILED_MEMBERS } from '../../core/health/health.ts'
 import { MAX_DISCONNECT_REASONS, MAX_MISSING, MAX_TEXT_LENGTH } from '../../core/health/report.ts'
 import { MAX_REGISTRATION_BYTES } from '../../core/model/member-schema.ts'
@@ -35,6 +36,7 @@ export const LIMITS = {
     "A registration gets 503 (registry_full) if it would exceed the topology's maxMembers, the token's maxNodes,",
     `or ${MAX_REGISTERED_BYTES} bytes for all registrations of the topology.`,
     'Up to half of those bytes are reserved for registrations with little or no meta.',
+    `Processes with the same workerGroup share a lease, which remembers the newest ${MAX_WORKERS} of them.`,
   ),
   report: paragraph(
     `A long one is truncated to ${MAX_MISSING} entries in missing, ${MAX_DISCONNECT_REASONS} entries in disconnects,`,

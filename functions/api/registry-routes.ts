@@ -57,12 +57,13 @@ export const registrationSchema = z.object({
   address: memberSchema.shape.address,
   meta: memberSchema.shape.meta,
   connectionless: z.optional(z.boolean()),
+  workerGroup: z.optional(idSchema),
   /** It is validated separately, so that a bad one does not cost the node its lease. */
   report: z.optional(z.unknown()),
 })
 
 const BODY = {
-  shape: '{ id, ttlMs?, status?, address?, meta?, connectionless?, report? }',
+  shape: '{ id, ttlMs?, status?, address?, meta?, connectionless?, workerGroup?, report? }',
   maxBytes: MAX_BODY_BYTES,
   without: { key: 'report', maxBytes: MAX_REGISTRATION_BYTES },
   schema: registrationSchema,

@@ -1,18 +1,17 @@
 // The registry: a source whose nodes register themselves and hold a lease, which they renew. The rules for leases are pure functions in
-// core/api/lease.ts. This file applies them to a store (stores/) and enforces the quota.
+// core/api/ (lease.ts and workers.ts). This file applies them to a store (stores/) and enforces the quota.
 import { RollcallError } from '../../core/common/error.ts'
 import type { Duplicate, DuplicateNotice } from '../../core/health/claimants.ts'
 import {
   type Claim,
-  claim,
   type Lease,
   remainingMs,
   listLeases,
   memberOf,
   outcomeAt,
   type RegistryClock,
-  release,
 } from '../../core/api/lease.ts'
+import { claimWithWorkers, releaseWithWorkers } from '../../core/api/workers.ts'
 import type { KeptReport } from '../../core/health/health.ts'
 import type { Member } from '../../core/model/member.ts'
 import type { TopologyConfig } from '../../core/config/function-config.ts'
@@ -94,6 +93,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   const times = new Map<string, Pick<Member, 'since' | 'ends'>>()
   const reports = createLeaseReports(() => config.intervalMs)
   const leaseLog = createLeaseLog({ topology, log: context.log, saved })
+  const instantOf = (clock: RegistryClock) => ({ clock, now: now(), ttlMs })
 
   function recordLease(lease: Lease, clock: RegistryClock, time: number): void {
     const { member, since } = lease
@@ -174,7 +174,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
       duplicate,
     } = await store.change(node, (current, clock) => {
       stored = current
-      before = current !== undefined && remainingMs(current, { clock, now: now(), ttlMs }) > 0 ? current : undefined
+      before = current !== undefined && remainingMs(current, instantOf(clock)) > 0 ? current : undefined
       return decide(current, clock)
     })
     if (write === undefined) return { ttlMs: grantedMs }
@@ -186,7 +186,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     if (JSON.stringify(before?.member) === JSON.stringify(write.lease.member)) return granted
     return {
       ...granted,
-      update: { member: write.lease.member, ...outcomeAt({ clock: write.clock, now: now(), ttlMs }) },
+      update: { member: write.lease.member, ...outcomeAt(instantOf(write.clock)) },
     }
   }
 
@@ -209,13 +209,13 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
       const given = { ...registration, report: report && { sentAt: now(), ...report } }
       await reserveQuota(memberOf(given), { by: given.by, maxNodes })
       try {
-        return await change(given.node, (current, clock) => claim(given, current, { clock, now: now(), ttlMs }))
+        return await change(given.node, (current, clock) => claimWithWorkers(given, current, instantOf(clock)))
       } finally {
         quota.stored(given.node)
       }
     },
 
-    release: (given) => change(given.node, (current, clock) => release(given, current, { clock, now: now(), ttlMs })),
+    release: (given) => change(given.node, (current, clock) => releaseWithWorkers(given, current, instantOf(clock))),
   }
 }
 

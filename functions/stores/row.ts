@@ -33,6 +33,13 @@ const claimantSchema = z.object({
   overlapSince: z.optional(z.number()),
   overlapMs: z.optional(z.number()),
 })
+const workerSchema = z.object({
+  id: z.string(),
+  group: z.string(),
+  status: z.enum(['up', 'leaving', 'left']),
+  expiresAt: z.number(),
+  extendedMs: z.number(),
+})
 const leaseSchema = z.object({
   member: z.extend(memberSchema, { id: z.string() }),
   since: z.optional(z.number()),
@@ -42,11 +49,13 @@ const leaseSchema = z.object({
   left: z.optional(z.literal(true)),
   by: z.optional(z.string()),
   connectionless: z.optional(z.literal(true)),
-  // A report or a claimant that this version cannot read must not cost the node its lease.
+  // A report, a claimant or a worker that this version cannot read must not cost the node its lease.
   // oxlint-disable-next-line promise/valid-params -- zod's catch
   report: z.catch(z.optional(storedReportSchema), undefined),
   // oxlint-disable-next-line promise/valid-params -- zod's catch
   claimants: z.catch(z.optional(z.array(claimantSchema)), undefined),
+  // oxlint-disable-next-line promise/valid-params -- zod's catch
+  workers: z.catch(z.optional(z.array(workerSchema)), undefined),
 })
 
 /** Reads the values that several instances store as JSON. */

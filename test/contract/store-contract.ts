@@ -142,6 +142,17 @@ export function describeStore(options: StoreContractOptions): void {
       assert.deepEqual(names(await other.look(now + 72_000)), ['a@h up'])
     })
 
+    it('are shared by workers that renew at different instances, and end with the last of them', async () => {
+      const { one, other, now } = await openTwo()
+      const worker = (id: string) => ({ node: 'a@h', id, workerGroup: 'group' })
+      await Promise.all([one.claim(worker('first'), now), other.claim(worker('second'), now)])
+      assert.equal((await other.release(worker('first'), now + 1)).isChanged, false)
+      assert.deepEqual(names(await one.look(now + 1)), ['a@h up', 'keeper@h up'])
+      await assert.rejects(one.claim(worker('first'), now + 2), { code: 'left' })
+      await one.release(worker('second'), now + 3)
+      assert.deepEqual(names(await other.look(now + 3)), ['a@h leaving', 'keeper@h up'])
+    })
+
     it('are not written while more than three quarters of them are left', async () => {
       const { one, other, now } = await openTwo()
       await one.claim({ node: 'a@h', id: '1' }, now)

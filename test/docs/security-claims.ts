@@ -58,6 +58,14 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       test: 'test/functions/registry/quota.test.ts',
     },
   ],
+  'Workers of a service': [
+    {
+      text: '256 per lease',
+      name: 'MAX_WORKERS',
+      file: 'core/api/workers.ts',
+      test: 'test/functions/registry/workers.test.ts',
+    },
+  ],
   'Long poll': [
     {
       text: '30 s',
