@@ -77,14 +77,14 @@ const ADVICE: Readonly<Record<number, string>> = {
   403: "Check the token's topologies, verbs and nodes in the function's auth.",
   404: 'Check url, and that the function has this topology.',
   409: 'Resolve the conflict and try again.',
-  413: 'Send a smaller request.',
+  413: 'Send a smaller request. For a registration, shorten meta.',
   429: 'The function is rate-limiting requests. Raise interval.',
   500: "See the function's log.",
   503: "See the function's log for the failing source.",
 }
 const ADVICE_BY_CODE: Readonly<Record<string, string>> = {
   verb_forbidden: SCOPE_ADVICE,
-  no_registry: "Add a registry to the function's topology, or remove register here.",
+  no_registry: "Add a registry to the function's topology, or do not register with it.",
   left: 'Restart the node to get a new id. With rollcall once, wait for three times the ttl.',
   replaced:
     'Another start of the node holds the lease. If its agent is running, set agent.listen so that rollcall leave can ask that agent.',

@@ -81,6 +81,8 @@ export interface Registration {
   readonly meta?: Readonly<Record<string, string>> | undefined
   /** The node keeps no connections to its peers. If no member does, the health needs no reports. @default false */
   readonly connectionless?: boolean | undefined
+  /** The node only calls the others. It holds a lease, but is not listed. @default false */
+  readonly gateway?: boolean | undefined
   /** The same for all worker processes of one service, which then share a lease. It has the form of an `id`. */
   readonly workerGroup?: string | undefined
   /** The node's connections, for the topology's health. */

@@ -1,7 +1,7 @@
 // The options of `join`. They usually come from environment variables, so strings are trimmed, an empty one counts as
 // unset, and the port may be a string.
 import { RollcallError } from '../../core/common/error.ts'
-import { excerpt } from '../../core/common/excerpt.ts'
+import { excerpt, quoteName } from '../../core/common/excerpt.ts'
 import { ownMetaSchema, portNumber } from '../../core/model/member-schema.ts'
 import { canonicalHost, isErlangName, isNodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -26,17 +26,28 @@ export interface JoinOptions extends Pick<CallerOptions, 'token' | 'readToken' |
   readonly log?: Log | undefined
 }
 
+/** The options of a service or of a gateway. {@link JoinOptions} has no `null`, because programs read its `address`. */
+export interface AnyJoinOptions extends Omit<JoinOptions, 'address'> {
+  /** Where the other services reach this one. With `null`, this is a gateway: it gets the list, and is in nobody's. */
+  readonly address: JoinOptions['address'] | null
+}
+
+/** What a service registers about itself. A gateway has no address. */
+export interface Identity extends Omit<Peer, 'address'> {
+  readonly address: Peer['address'] | undefined
+}
+
 // `fetch` refuses credentials, and a query would end up in the middle of the full URL.
 const BASE_URL = /^https?:\/\/[^/@?#]+(\/[^?#]*)?$/i
 const KNOWN_OPTION = /^(url|token|readToken|topology|address|name|meta|onChange|log|fetch|clock)$/
 
 /** The keys that are not options of `join`. */
-export function unknownOptionsOf(options: JoinOptions): string[] {
+export function unknownOptionsOf(options: AnyJoinOptions): string[] {
   return Object.keys(options).filter((key) => !KNOWN_OPTION.test(key))
 }
 
 /** Returns the options of the client, or undefined without a `url`. Throws `config` if one can never work. */
-export function clientOptionsOf(options: JoinOptions): ClientOptions | undefined {
+export function clientOptionsOf(options: AnyJoinOptions): ClientOptions | undefined {
   const url = trimmed(options.url)
   if (url === '') return undefined
   if (!BASE_URL.test(url) || !URL.canParse(url)) {
@@ -51,20 +62,33 @@ export function clientOptionsOf(options: JoinOptions): ClientOptions | undefined
   return { url, topology, token: token || undefined, readToken: options.readToken, fetch: options.fetch }
 }
 
-/** Returns the service as its peers will see it. Throws `config` if an option can never work. */
-export function selfOf({ address, name: givenName, meta = {} }: JoinOptions): Peer {
-  const host = canonicalHost(trimmed(address?.host))
-  if (!isErlangName(`service@${host}`)) {
-    throw invalid('address.host', address?.host, 'the IP address or host name at which the others reach this service')
-  }
-  const port = Number(trimmed(address.port))
-  if (!portNumber.safeParse(port).success) throw invalid('address.port', address.port, 'an integer from 1 to 65535')
-  const chosen = trimmed(givenName) || `service-${port}`
+/** Returns what the service registers about itself. Throws `config` if an option can never work. */
+export function identityOf(options: AnyJoinOptions): Identity {
+  const address = options.address === null ? undefined : addressOf(options.address)
+  const chosen = trimmed(options.name) || (address ? `service-${address.port}` : 'gateway')
+  // A gateway has no host to make its name unique. RFC 6761 reserves this domain, so it can be nobody's.
+  const host = address?.host ?? `${crypto.randomUUID()}.invalid`
   const name = chosen.includes('@') ? chosen : `${chosen}@${host}`
   if (!isNodeName(name)) throw invalid('name', name, 'at most 255 ASCII characters without a space, like api@10.0.0.5')
+  return { name, address, meta: metaOf(options) }
+}
+
+function addressOf(given: JoinOptions['address'] | undefined): Peer['address'] {
+  const host = canonicalHost(trimmed(given?.host))
+  if (!isErlangName(`service@${host}`)) {
+    throw invalid('address.host', given?.host, 'the IP address or host name at which the others reach this service')
+  }
+  const port = Number(trimmed(given?.port))
+  if (!portNumber.safeParse(port).success) throw invalid('address.port', given?.port, 'an integer from 1 to 65535')
+  return { host, port }
+}
+
+function metaOf({ meta = {} }: AnyJoinOptions): Peer['meta'] {
   const { data, error } = ownMetaSchema.safeParse(meta)
-  if (error) throw invalid('meta', meta, 'a map of strings, with at most 1024 characters each and 3000 in total')
-  return { name, address: { host, port }, meta: data }
+  if (error === undefined) return data
+  const key = error.issues[0]?.path[0]
+  if (typeof key === 'string') throw invalid(`meta.${quoteName(key)}`, meta[key], 'a string, or leave the key out')
+  throw invalid('meta', meta, 'a map of strings, with at most 1024 characters each and 3000 in total')
 }
 
 function trimmed(value: string | number | undefined): string {

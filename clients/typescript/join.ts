@@ -1,21 +1,25 @@
 // `join` keeps a JavaScript service registered, and its list of peers current. The lease keeper (lease.ts) decides when
 // to renew. Each renewal returns the members, so there is no other request and no long poll. peer-list.ts decides what
 // a response means for the list.
+import type { Added } from '../../core/common/added.ts'
 import { AnyCodeError, describeError, RollcallError } from '../../core/common/error.ts'
 import { printable } from '../../core/common/excerpt.ts'
+import { MAX_REGISTRATION_BYTES } from '../../core/model/member-schema.ts'
 import { describeOutsideHosts, findOutside } from '../../core/model/outside-hosts.ts'
 import { backgroundClock } from '../../runtime/clock.ts'
 import { guardClock, guardLog, logFailure } from '../../runtime/guards.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { createClient, type Listing, type Registered, type Registration, type RequestOptions } from './client.ts'
-import { clientOptionsOf, type JoinOptions, selfOf, unknownOptionsOf } from './join-options.ts'
+import { type AnyJoinOptions, clientOptionsOf, identityOf, type JoinOptions, unknownOptionsOf } from './join-options.ts'
 import { createLeaseKeeper } from './lease.ts'
 import { nextPeers, type Peer, type PeerChange, peersMissingFrom, type TrackedPeer } from './peer-list.ts'
 import { workerGroupOf } from './worker-group.ts'
 
 /** A service's view of its cluster. */
 export interface Cluster {
+  /** This service as its peers list it. It never changes. Undefined without a `url`, and for a gateway. */
+  readonly self?: Peer | undefined
   /** The other services that are up, sorted by name. Each change replaces the array. */
   readonly peers: readonly Peer[]
   /** Why `peers` may be out of date: the last request, or a source of the discovery function, has failed. */
@@ -29,6 +33,9 @@ const START_MS = 5_000
 // A timer may fire late, and `leave` promises 2 s.
 const LEAVE_MS = 1_900
 
+// A function before 0.7.0 ignores `gateway`. It lists the gateway, but neither counts nor dials a member that is leaving.
+const GATEWAY = { gateway: true, status: 'leaving' } as const
+
 const CONSOLE_LOG: Log = { debug() {}, info: print, warn: print, error: print }
 
 /**
@@ -40,15 +47,19 @@ const CONSOLE_LOG: Log = { debug() {}, info: print, warn: print, error: print }
  * cluster.peers // [{ name: 'service-3000@10.0.0.6', address: { host: '10.0.0.6', port: 3000 }, meta: {} }]
  * await cluster.leave()
  */
-export async function join(options: JoinOptions): Promise<Cluster> {
+// A call gets the default of `Address`, so it may pass `null`. A wrapper with the type `typeof join` gets the
+// constraint, so one that was written for 0.6.0 can still read `options.address.host`.
+export async function join<Address extends JoinOptions['address'] = Added<null>>(
+  options: AnyJoinOptions & { readonly address: NoInfer<Address> },
+): Promise<Cluster> {
   const { onChange } = options
   const log = guardLog(options.log ?? CONSOLE_LOG)
   const clientOptions = clientOptionsOf(options)
   if (clientOptions === undefined) {
     log.warn({}, 'no url is set, so this service runs alone')
-    return { peers: [], error: undefined, leave: async () => {} }
+    return { self: undefined, peers: [], error: undefined, leave: async () => {} }
   }
-  const { name: self, address, meta } = selfOf(options)
+  const { name: self, address, meta } = identityOf(options)
   for (const key of unknownOptionsOf(options)) log.warn({}, `join ignores the unknown option ${key}`)
   // While the caller awaits `join` or `leave`, the process must stay alive.
   const foreground = guardClock(options.clock)
@@ -57,7 +68,8 @@ export async function join(options: JoinOptions): Promise<Cluster> {
   const client = createClient({ ...clientOptions, clock, retries: 0 })
   const leaveClient = createClient({ ...clientOptions, clock })
   const id = crypto.randomUUID()
-  const workerGroup = workerGroupOf(address)
+  const traits = { connectionless: true, workerGroup: workerGroupOf(address), ...(address === undefined && GATEWAY) }
+  warnIfTooLarge({ id, address, meta, ...traits }, log)
   const lease = createLeaseKeeper({
     client: { register, leave: (own, rest) => leaveClient.leave(own, rest) },
     source: 'function',
@@ -83,6 +95,8 @@ export async function join(options: JoinOptions): Promise<Cluster> {
   let recoversAt = -Infinity
   let leaving: Promise<void> | undefined
   const cluster: { -readonly [Key in keyof Cluster]: Cluster[Key] } = {
+    // A copy, so that the program cannot change what is registered.
+    self: address && { name: self, address: { ...address }, meta: { ...meta } },
     peers: [],
     error: new RollcallError('timeout', `${clientOptions.url} has not responded yet.`),
     leave: () => (leaving ??= leave()),
@@ -90,7 +104,7 @@ export async function join(options: JoinOptions): Promise<Cluster> {
 
   async function register(own: Omit<Registration, 'status'>, { signal }: RequestOptions): Promise<Registered> {
     try {
-      const registered = await client.register({ ...own, connectionless: true, workerGroup }, { signal, members: true })
+      const registered = await client.register({ ...own, ...traits }, { signal, members: true })
       // The list is absent if a proxy has dropped the Prefer header, or if the token may not read it.
       receive(registered.listing ?? (await client.members({ signal })))
       return registered
@@ -141,6 +155,13 @@ export async function join(options: JoinOptions): Promise<Cluster> {
   void lease.keep(running.signal)
   await started
   return cluster
+}
+
+/** The limit of `meta` counts characters, and that of the function counts bytes. */
+function warnIfTooLarge(body: object, log: Log): void {
+  const bytes = new TextEncoder().encode(JSON.stringify(body)).length
+  if (bytes <= MAX_REGISTRATION_BYTES) return
+  log.warn({}, `the registration has ${bytes} bytes, and the function accepts ${MAX_REGISTRATION_BYTES}: shorten meta`)
 }
 
 function sourceErrorOf({ sources }: Listing): RollcallError | undefined {

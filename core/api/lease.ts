@@ -36,6 +36,8 @@ export interface Claim {
   readonly report?: HealthReport | undefined
   /** The node keeps no connections to its peers, so it has nothing to report. */
   readonly connectionless?: boolean | undefined
+  /** The node only calls the others. It holds a lease, but no list has it. */
+  readonly gateway?: boolean | undefined
   /** The same for all worker processes of one service: see workers.ts. */
   readonly workerGroup?: string | undefined
 }
@@ -58,6 +60,8 @@ export interface Lease {
   readonly report?: StoredReport | undefined
   /** As in the last claim. Versions before 0.6.0 ignore it. */
   readonly connectionless?: true | undefined
+  /** As in the last claim. Versions before 0.7.0 ignore it. */
+  readonly gateway?: true | undefined
   /** Present while more than one id has recently registered under this name. Versions before 0.5.0 ignore it. */
   readonly claimants?: readonly Claimant[] | undefined
   /** The worker processes under this name, oldest first: see workers.ts. Versions before 0.7.0 ignore it. */
@@ -148,6 +152,7 @@ function isRedundant(given: Claim, held: Lease, at: RegistryInstant): boolean {
     remainingMs(held, at) > (held.ttlMs * 3) / 4 &&
     JSON.stringify(held.member) === JSON.stringify(memberOf(given)) &&
     Boolean(held.connectionless) === Boolean(given.connectionless) &&
+    Boolean(held.gateway) === Boolean(given.gateway) &&
     !addsReport(given, held, at.now) &&
     !held.claimants?.some(({ overlapSince }) => overlapSince !== undefined)
   )
@@ -158,8 +163,8 @@ function contentOf(
   given: Claim,
   held: Lease | undefined,
   { now, ttlMs }: { now: number; ttlMs: number },
-): Pick<Lease, 'member' | 'since' | 'by' | 'report' | 'connectionless'> {
-  const { id, by, connectionless } = given
+): Pick<Lease, 'member' | 'since' | 'by' | 'report' | 'connectionless' | 'gateway'> {
+  const { id, by, connectionless, gateway } = given
   const own = held?.member.id === id ? held : undefined
   const since = own === undefined ? now : own.since
   const earlier = own?.report && now - own.report.at <= ttlMs ? own.report : undefined
@@ -170,6 +175,7 @@ function contentOf(
     ...(by && { by }),
     ...(report && { report }),
     ...(connectionless && { connectionless }),
+    ...(gateway && { gateway }),
   }
 }
 
@@ -239,11 +245,13 @@ function withoutDuplicate(id: string, current: Lease, now: number): Lease | unde
 }
 
 /**
- * Lists the nodes with a lease, sorted by name. `partial` if the store may not know all nodes: it is new, or no node has renewed for a
- * while.
+ * Lists the nodes with a lease, sorted by name and without the gateways. `partial` if the store may not know all nodes:
+ * it is new, or no node has renewed for a while.
  */
 export function listLeases(leases: Iterable<Lease>, at: RegistryInstant): RegistryOutcome & { members: Member[] } {
-  const members = [...leases].filter((lease) => remainingMs(lease, at) > 0).map(({ member }) => member)
+  const members = [...leases]
+    .filter((lease) => remainingMs(lease, at) > 0)
+    .flatMap((lease) => listedMemberOf(lease) ?? [])
   members.sort(byName)
   const completeness = outcomeAt(at)
   return {
@@ -251,6 +259,11 @@ export function listLeases(leases: Iterable<Lease>, at: RegistryInstant): Regist
     members,
     ...(members.length === 0 && completeness.outcome === 'complete' && { reason: 'no node is registered' }),
   }
+}
+
+/** The member that a lease adds to the list. A gateway's adds none. */
+export function listedMemberOf(lease: Lease | undefined): Member | undefined {
+  return lease?.gateway ? undefined : lease?.member
 }
 
 /** Whether the registry knows every node now, and if not, why. */

@@ -57,13 +57,14 @@ export const registrationSchema = z.object({
   address: memberSchema.shape.address,
   meta: memberSchema.shape.meta,
   connectionless: z.optional(z.boolean()),
+  gateway: z.optional(z.boolean()),
   workerGroup: z.optional(idSchema),
   /** It is validated separately, so that a bad one does not cost the node its lease. */
   report: z.optional(z.unknown()),
 })
 
 const BODY = {
-  shape: '{ id, ttlMs?, status?, address?, meta?, connectionless?, workerGroup?, report? }',
+  shape: '{ id, ttlMs?, status?, address?, meta?, connectionless?, gateway?, workerGroup?, report? }',
   maxBytes: MAX_BODY_BYTES,
   without: { key: 'report', maxBytes: MAX_REGISTRATION_BYTES },
   schema: registrationSchema,

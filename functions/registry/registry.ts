@@ -6,6 +6,7 @@ import {
   type Claim,
   type Lease,
   remainingMs,
+  listedMemberOf,
   listLeases,
   memberOf,
   outcomeAt,
@@ -119,14 +120,18 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     const { clock, leases } = await (await opened()).read(signal)
     // Judge the leases as of the read. After a slow or frozen one, those that were renewed since would look expired.
     const time = Math.min(now(), Math.max(startedAt, clock.lastWriteAt))
-    const listed = listLeases(leases, { clock, now: time, ttlMs })
+    const at = { clock, now: time, ttlMs }
+    const listed = listLeases(leases, at)
     countedAt = now()
     // The store may have made its list before it had the newest leases, so remove only the expired ones.
     for (const [node, { ends = 0 }] of times) if (ends <= time) times.delete(node)
     for (const lease of leases) recordLease(lease, clock, time)
     leaseLog.retain(leases)
     refillReports(leases)
-    const members = refill(listed.members, new Map(leases.map(({ member, by }) => [member.node, by])))
+    // A gateway is not listed, but it uses the quota.
+    const holders = leases.filter((lease) => remainingMs(lease, at) > 0).map(({ member }) => member)
+    const fitting = new Set(refill(holders, new Map(leases.map(({ member, by }) => [member.node, by]))))
+    const members = listed.members.filter((member) => fitting.has(member))
     if (members.length === listed.members.length) return listed
     return {
       outcome: 'partial' as const,
@@ -183,11 +188,9 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     recordLease(write.lease, write.clock, now())
     reports.written(write.lease)
     const granted = { ttlMs: grantedMs, ...(duplicate && { duplicate }) }
-    if (JSON.stringify(before?.member) === JSON.stringify(write.lease.member)) return granted
-    return {
-      ...granted,
-      update: { member: write.lease.member, ...outcomeAt(instantOf(write.clock)) },
-    }
+    const member = listedMemberOf(write.lease)
+    if (member === undefined || JSON.stringify(listedMemberOf(before)) === JSON.stringify(member)) return granted
+    return { ...granted, update: { member, ...outcomeAt(instantOf(write.clock)) } }
   }
 
   return {

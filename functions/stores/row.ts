@@ -49,6 +49,7 @@ const leaseSchema = z.object({
   left: z.optional(z.literal(true)),
   by: z.optional(z.string()),
   connectionless: z.optional(z.literal(true)),
+  gateway: z.optional(z.literal(true)),
   // A report, a claimant or a worker that this version cannot read must not cost the node its lease.
   // oxlint-disable-next-line promise/valid-params -- zod's catch
   report: z.catch(z.optional(storedReportSchema), undefined),

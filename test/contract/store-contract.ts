@@ -153,6 +153,13 @@ export function describeStore(options: StoreContractOptions): void {
       assert.deepEqual(names(await other.look(now + 3)), ['a@h leaving', 'keeper@h up'])
     })
 
+    it('of gateways are in no list', async () => {
+      const { one, other, now } = await openTwo()
+      assert.equal((await one.claim({ node: 'a@h', id: '1', gateway: true }, now)).isChanged, false)
+      assert.deepEqual(names(await other.look(now)), ['keeper@h up'])
+      assert.equal((await other.claim({ node: 'a@h', id: '1' }, now + 1)).isChanged, true)
+    })
+
     it('are not written while more than three quarters of them are left', async () => {
       const { one, other, now } = await openTwo()
       await one.claim({ node: 'a@h', id: '1' }, now)

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { it } from 'node:test'
 import { claim, listLeases, startClock } from '../../core/api/lease.ts'
+import { claimWithWorkers } from '../../core/api/workers.ts'
 import { createRowReader as createCurrentReader } from '../../functions/stores/row.ts'
 import { openServices } from '../clients/typescript/services.ts'
 import { COMMITS, missingCommit, unpackReleased } from '../support/released-source.ts'
@@ -19,6 +20,55 @@ function duplicateLease() {
   }
   return lease
 }
+
+const NEEDS_0_6 = { skip: missingCommit(COMMITS['0.6.0']) }
+
+async function openServicesOf(t, version, options = {}) {
+  const root = join(dirname(await unpackReleased(t, COMMITS[version])), '..')
+  const { buildApp } = await import(join(root, 'functions/api/app.ts'))
+  const { openMemoryStore } = await import(join(root, 'functions/stores/memory.ts'))
+  return openServices(t, { ...options, build: (given) => buildApp({ ...given, stores: { memory: openMemoryStore } }) })
+}
+
+it('0.6.0 reads the lease of workers, and lets them renew and leave', NEEDS_0_6, async (t) => {
+  const root = join(dirname(await unpackReleased(t, COMMITS['0.6.0'])), '..')
+  const rules = await import(join(root, 'core/api/lease.ts'))
+  const { createRowReader } = await import(join(root, 'functions/stores/row.ts'))
+  const worker = (id) => ({ node, id, workerGroup: 'group', address: { host: '10.0.0.1', port: 3000 } })
+  const { lease } = claimWithWorkers(worker('b'), claimWithWorkers(worker('a'), undefined, at).write.lease, at).write
+  const text = JSON.stringify(lease)
+  const validated = createRowReader({ topology: 'web', context: { log: createMemoryLog() } }).lease(node, text)
+  for (const row of [validated, JSON.parse(text)]) {
+    assert.deepEqual(rules.listLeases([row], at).members, [lease.member])
+    const renewed = rules.claim(worker('a'), row, at).write.lease
+    assert.equal(rules.release(worker('a'), renewed, at).write.lease.left, true)
+  }
+})
+
+it('the function of 0.6.0 treats workers as it did without their group', NEEDS_0_6, async (t) => {
+  const histories = []
+  for (const fields of [{}, { workerGroup: 'group' }]) {
+    const { client, clock } = await openServicesOf(t, '0.6.0')
+    const history = []
+    for (const id of 'abcabcabc') {
+      history.push(await client.register({ node, id, connectionless: true, ...fields }, { members: true }))
+      await clock.advance(4_000)
+    }
+    for (const id of 'abc') history.push(await client.leave({ node, id }), await client.members())
+    histories.push(history)
+  }
+  assert.deepEqual(histories[1], histories[0])
+})
+
+it('the function of 0.6.0 serves a gateway, and neither counts nor dials it', NEEDS_0_6, async (t) => {
+  const world = await openServicesOf(t, '0.6.0', { topology: { hosts: ['10.0.0.0/24'] } })
+  const gateway = await world.start(0, { address: null })
+  const [first] = await world.startAll(1, 2)
+  assert.deepEqual([gateway.ports(), first.ports(), gateway.log.lines, first.log.lines], [[1, 2], [2], [], []])
+  assert.match((await world.client.health()).message, /^All 2 members are registered/)
+  const { connect } = await world.client.plan({ self: 'service-1@10.0.0.1', connected: [] })
+  assert.equal(connect.length, 1)
+})
 
 it('0.5.0 reads the whole lease of a duplicate name', { skip: missingCommit(COMMITS['0.5.0']) }, async (t) => {
   const root = join(dirname(await unpackReleased(t, COMMITS['0.5.0'])), '..')
@@ -42,10 +92,7 @@ it('0.5.0 reads the lease of a JavaScript service', { skip: missingCommit(COMMIT
 })
 
 it('services join and leave through the function of 0.5.0', { skip: missingCommit(COMMITS['0.5.0']) }, async (t) => {
-  const root = join(dirname(await unpackReleased(t, COMMITS['0.5.0'])), '..')
-  const { buildApp } = await import(join(root, 'functions/api/app.ts'))
-  const { openMemoryStore } = await import(join(root, 'functions/stores/memory.ts'))
-  const world = openServices(t, { build: (options) => buildApp({ ...options, stores: { memory: openMemoryStore } }) })
+  const world = await openServicesOf(t, '0.5.0')
   const [first, leaving, killed] = await world.startAll(1, 2, 3)
   assert.deepEqual(first.ports(), [2, 3])
   assert.equal((await world.client.health()).status, 'unknown')

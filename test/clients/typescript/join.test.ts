@@ -40,7 +40,7 @@ describe('the start of a service', () => {
       const log = createMemoryLog()
       const cluster = await join({ url, log, address: { host: '0.0.0.0' }, token: 1 })
       await cluster.leave()
-      assert.deepEqual([cluster.peers, cluster.error], [[], undefined])
+      assert.deepEqual([cluster.self, cluster.peers, cluster.error], [undefined, [], undefined])
       assert.deepEqual(messagesOf({ log }), ['no url is set, so this service runs alone'])
     })
   }
@@ -58,7 +58,9 @@ describe('the start of a service', () => {
         { url },
       ]),
       ...['secret\nmore', 'secret…', () => 'secret'].map((token) => ['token', { token }]),
-      ...[{ a: 1 }, { a: 'x'.repeat(1_025) }, 'a'].map((meta) => ['meta', { meta }]),
+      ...[{ a: 'x'.repeat(1_025) }, 'a'].map((meta) => ['meta', { meta }]),
+      ...[1, undefined].map((zone) => ['meta.zone', { meta: { a: 'a', zone } }]),
+      ['address.host', { address: {} }],
       ['address.host', { address: undefined }],
       ['topology', { topology: undefined }],
       ['name', { name: 'my api' }],
@@ -67,6 +69,25 @@ describe('the start of a service', () => {
       const message = new RegExp(`^Cannot join: ${option} is (?!.*secret).*\\. Pass `)
       await assert.rejects(join({ ...OPTIONS, fetch: OUTAGES.refuses, ...change }), { code: 'config', message })
     }
+  })
+
+  it('gives the service as its peers list it, whatever the program does with that', async (t) => {
+    const world = openServices(t)
+    const { cluster } = await world.start(1, { address: { host: '[FD00:0::1]', port: '1' }, meta: { zone: 'a' } })
+    const self = structuredClone(cluster.self)
+    cluster.self.address.port = 9
+    cluster.self.meta.zone = 'b'
+    const [peer] = await world.startAll(2)
+    assert.deepEqual(peer.cluster.peers, [self])
+  })
+
+  it('warns if meta has few enough characters, but too many bytes for the function', async (t) => {
+    const world = openServices(t)
+    const metaOf = (count) => ({ a: '語'.repeat(1_000), b: '語'.repeat(count) })
+    const starts = [world.start(1, { meta: metaOf(300) }), world.start(2, { meta: metaOf(500) })]
+    const [fitting, large] = await Promise.all([...starts, world.clock.advance(5_000)])
+    assert.deepEqual([fitting.log.lines, large.cluster.error.code], [[], 'body_too_large'])
+    assert.match(messagesOf(large)[0], /has 4\d{3} bytes, .* 4096: shorten meta/)
   })
 
   it('warns of an unknown option', async (t) => {
