@@ -2,7 +2,7 @@
 version: 2
 updates:
   - package-ecosystem: npm
-    directories: [/, /infra/aws, /test, /test/peers, /test/peers/npm, /test/lab/sim]
+    directories: [/, /infra/aws, /test, /test/peers, /test/peers/javascript, /test/peers/npm, /test/lab/sim]
     schedule:
       interval: weekly
     # A bad release is usually found and removed within days. Security updates do not wait.

@@ -78,11 +78,22 @@ function noticesOf(packages: readonly Bundled[]): string {
   return [head, ...groups.toSorted()].join(`\n${'-'.repeat(80)}\n\n`)
 }
 
+async function compile(project: string, outDir: string): Promise<void> {
+  const tsc = join(root, 'node_modules/typescript/bin/tsc')
+  execFileSync(process.execPath, [tsc, '-p', join(root, project), '--outDir', outDir], { stdio: 'inherit' })
+  // The types of zod use the global type URL, which a program that uses the core may not have. This declaration merges
+  // with an existing one.
+  await appendFile(join(outDir, 'core/index.d.ts'), 'declare global {\n    interface URL {}\n}\n')
+}
+
 // Otherwise files left over from an older build would be packed too.
 if (given === undefined) await rm(dist, { recursive: true, force: true })
 await import('./public.ts')
-const tsc = [join(root, 'node_modules/typescript/bin/tsc'), '-p', join(root, 'tsconfig.build.json'), '--outDir', dist]
-execFileSync(process.execPath, tsc, { stdio: 'inherit' })
+await compile('tsconfig.build.json', dist)
+// package.json gives this build only to loaders that cannot require an ES module. All others get the same module
+// from require as from import, so that a process has one RollcallError class.
+await compile('tsconfig.commonjs.json', join(dist, 'commonjs'))
+await writeFile(join(dist, 'commonjs/package.json'), '{ "type": "commonjs", "sideEffects": false }\n')
 
 const options = {
   ...COMMAND_BUNDLE,
@@ -108,6 +119,3 @@ await cp(join(root, 'functions/public'), join(dist, 'functions/public'), { recur
 for (const stub of ['cloudmap-client.js', 'dynamodb-client.js', 'ec2-client.js']) {
   await writeFile(join(dist, 'sources/aws', stub), `export * from '../bundle-stubs/${stub}'\n`)
 }
-
-// The types of zod use the global type URL, which a program that uses the core may not have. This declaration merges with an existing one.
-await appendFile(join(dist, 'core/index.d.ts'), 'declare global {\n    interface URL {}\n}\n')

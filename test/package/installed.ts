@@ -24,6 +24,7 @@ const SOURCES = [
   'scripts',
   'tsconfig.json',
   'tsconfig.build.json',
+  'tsconfig.commonjs.json',
   'wrangler.toml',
 ]
 const PUBLISHED = ['package.json', ...manifest.files.filter((name) => !/^dist$|^!/.test(name))]

@@ -33,7 +33,7 @@ async function filesOf(): Promise<string[]> {
 async function importsOf(file: string): Promise<string[]> {
   // The examples in JSDoc comments have imports too.
   const code = (await readFile(join(root, file), 'utf8')).replaceAll(/^\s*\* .*$/gm, '')
-  return [...code.matchAll(/\b(?:from|import\s*\(?)\s*["']([\w@./:-]+)["']/g)].map(([, path = '']) => path)
+  return [...code.matchAll(/\b(?:from|import\s*\(?|require\()\s*["']([\w@./:-]+)["']/g)].map(([, path = '']) => path)
 }
 
 /** `file` and all files of the package that it imports, directly or indirectly. In a declaration, `./a.ts` means `a.d.ts`. */
@@ -49,9 +49,9 @@ async function reached(file: string, seen = new Set<string>()): Promise<Set<stri
   return seen
 }
 
-/** A module's code and its declarations count together, even if only one of them is imported. */
+/** A module's code, its declarations and its CommonJS build count together, even if only one of them is imported. */
 function moduleOf(file: string): string {
-  return file.replace(/(\.d)?\.[jt]s$/, '')
+  return file.replace(/(\.d)?\.[jt]s$/, '').replace('dist/commonjs/', 'dist/')
 }
 
 /** The size in bytes of a program that imports `names` from `rollcall/core`, bundled and minified. */
@@ -69,14 +69,15 @@ async function bytesOf(names: string): Promise<number> {
 describe('the packed package', { skip: missing }, () => {
   before(() => writeConsumer(installed))
 
-  const entries = Object.values(manifest.exports).flatMap((targets) => Object.values(targets))
+  const pathsIn = (target) => (typeof target === 'string' ? target : Object.values(target).flatMap(pathsIn))
+  const entries = pathsIn(manifest.exports)
   const start = [...entries, manifest.bin.rollcall].map((path) => join(path))
 
   it('contains what its entries and its command need, and nothing else', async () => {
     const reachable = new Set<string>()
     for (const file of start) await reached(file, reachable)
     const assets = Object.keys(ASSETS).map((path) => `dist/functions/public${path}`)
-    const others = ['dist/agent/THIRD-PARTY-NOTICES', 'LICENSE', 'package.json']
+    const others = ['dist/agent/THIRD-PARTY-NOTICES', 'dist/commonjs/package.json', 'LICENSE', 'package.json']
     // The bundle.ts that `init lambda` writes, in every release, uses these instead of the whole AWS clients.
     const parts = ['cloudmap', 'dynamodb', 'ec2'].map((name) => `dist/sources/aws/${name}-client.js`)
     // `createApp` imports this one where a bundler cannot see it.
@@ -146,10 +147,6 @@ describe('the packed package', { skip: missing }, () => {
 
   it('stays below its ceiling', (t) => assertBelowCeiling(t, 'package', size))
 
-  it('has its types first in each export, because the first matching condition counts', () => {
-    for (const targets of Object.values(manifest.exports)) assert.deepEqual(Object.keys(targets), ['types', 'default'])
-  })
-
   it('declares the oldest tested Node.js version in engines', () => {
     assert.equal(manifest.engines.node, `>=${oldest.version.replace(/\.0$/, '')}`)
   })
@@ -165,7 +162,15 @@ describe('the packed package', { skip: missing }, () => {
 })
 
 describe('the lock files', () => {
-  for (const directory of ['', 'test/', 'test/peers/', 'test/peers/npm/', 'test/lab/sim/', 'infra/aws/']) {
+  for (const directory of [
+    '',
+    'test/',
+    'test/peers/',
+    'test/peers/javascript/',
+    'test/peers/npm/',
+    'test/lab/sim/',
+    'infra/aws/',
+  ]) {
     it(`${directory}package-lock.json has no registry URL, so that users can choose their own`, async () => {
       const { packages } = JSON.parse(await readFile(join(ROOT, `${directory}package-lock.json`), 'utf8'))
       const addresses = Object.values<{ resolved?: string }>(packages).flatMap(({ resolved }) => resolved ?? [])
