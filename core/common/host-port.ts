@@ -3,3 +3,8 @@ export interface HostPort {
   host: string
   port: number
 }
+
+/** Writes an address as `host:port`, with an IPv6 host in brackets. */
+export function formatHostPort({ host, port }: HostPort): string {
+  return `${host.includes(':') ? `[${host}]` : host}:${port}`
+}

@@ -3,6 +3,7 @@ import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { createAdaptorServer } from '@hono/node-server'
 import { RollcallError } from '../../core/common/error.ts'
+import { formatHostPort } from '../../core/common/host-port.ts'
 import type { HostPort } from '../../core/common/host-port.ts'
 import type { FunctionConfig } from '../../core/config/function-config.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
@@ -75,7 +76,7 @@ async function start(options: ServeOptions, sqlite: SqliteStores): Promise<Reloa
   }) as Server
   await listen(server, { port, host })
   const { port: bound } = server.address() as AddressInfo
-  const url = `http://${host.includes(':') ? `[${host}]` : host}:${bound}`
+  const url = `http://${formatHostPort({ host, port: bound })}`
   log.info({ url, topologies: Object.keys(config.topologies) }, 'serving')
   return {
     url,
