@@ -1,5 +1,6 @@
 // `rollcall status --url`: prints the health that a discovery function derives from its nodes' reports.
 import type { HealthDocument } from '../../core/api/documents.ts'
+import { formatHostPort } from '../../core/common/host-port.ts'
 import { MEMBER_STATUSES } from '../../core/health/health.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { inAddressOrder } from '../../runtime/page/order.ts'
@@ -63,8 +64,8 @@ function describeDisconnects(members: readonly MemberHealth[]): string[] {
   ]
 }
 
-function describeReport({ report }: MemberHealth): string {
-  if (report === undefined) return 'no report'
+function describeReport({ report, address }: MemberHealth): string {
+  if (report === undefined) return address ? formatHostPort(address) : 'no report'
   const { connected, expected, ageMs, version, outdated } = report
   const peers = outdated ? 'peers unknown' : `${connected} of ${expected} peers`
   return `${peers}, reported ${describeDuration(ageMs)} ago, version ${version}`

@@ -99,7 +99,7 @@ export function configForHost(given: RawConfig, store: object): HostConfig {
   ]
   const tokens = [
     'Save both tokens now: the config has only their hashes.',
-    'For the nodes. Protect it like the cookie:',
+    'For the nodes. Keep it secret:',
     `  export ROLLCALL_TOKEN=${nodes.token}`,
     'Read-only, for the status page and monitors:',
     `  ${readers.token}`,

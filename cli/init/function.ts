@@ -75,6 +75,7 @@ function startNodesStep(url: string): Step {
   return [
     'Start the nodes with these variables. Set them at run time, and with other values in each environment:',
     `  ${url}, ROLLCALL_TOKEN, and one RELEASE_COOKIE or -setcookie`,
+    'Protect the token like the cookie.',
     'The nodes must reach each other on port 4369 and on their distribution ports: docs/reference/network.md.',
   ]
 }

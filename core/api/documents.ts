@@ -91,6 +91,7 @@ export const healthDocumentSchema = z.object({
     z.object({
       node: z.string(),
       status: z.enum(MEMBER_STATUSES),
+      address: memberSchema.shape.address,
       report: z.optional(
         z.object({
           version: z.string(),

@@ -73,6 +73,8 @@ export interface Health {
 export interface MemberHealth {
   readonly node: NodeName
   readonly status: (typeof MEMBER_STATUSES)[number]
+  /** The address of a service that keeps no connections, and so sends no report. */
+  readonly address?: Member['address'] | undefined
   /** Its last report, however old. */
   readonly report?: ReportSummary | undefined
 }
@@ -150,10 +152,11 @@ export function deriveHealth(input: HealthInput): Health {
     return unknown.has(node) || duplicates.has(node) ? 'unknown' : 'connected'
   }
 
-  function memberHealth({ node, status }: Member): MemberHealth {
+  function memberHealth({ node, status, address }: Member): MemberHealth {
     const own = status === 'leaving' ? status : statusOf(node)
     const report = reportOf(node)?.report
-    if (report === undefined) return { node, status: own }
+    if (report === undefined)
+      return { node, status: own, ...(address && input.isConnectionless?.(node) && { address }) }
     const { version, connected, expected, at } = report
     const summary = { version, connected, expected, ageMs: Math.max(0, now - at) }
     if (!reporters.has(node)) return { node, status: own, report: { ...summary, outdated: true } }

@@ -27,8 +27,9 @@ export interface ListInput {
   readonly minPeers?: number | undefined
 }
 
+// The app may be in any language. An Erlang node without the register option is reported in unlisted.ts.
 const NONE_REGISTERED =
-  'No node is registered. Check that the nodes run with the register option, and their logs for a wrong url or token.'
+  'No node is registered. Check that your app runs, and its log for a missing or wrong url or token.'
 
 /** Whether an empty list is intended. A registry in which no node renews is never complete, so that is enough too. */
 export function isScaledToZero(input: ListInput): boolean {

@@ -1,5 +1,6 @@
 // The members of a topology on the function's status page, each with its last report.
 import type { HealthDocument, MembersDocument } from '../../core/api/documents.ts'
+import { formatHostPort } from '../../core/common/host-port.ts'
 import { MEMBER_STATUSES } from '../../core/health/health.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { type Html, html } from '../../runtime/page/html.ts'
@@ -33,10 +34,11 @@ function pairsOf({ meta = {} }: Row): string[] {
 
 function describeMember(row: Row): Html {
   const { node, status, since, health } = row
-  const { report } = health ?? {}
+  const { report, address } = health ?? {}
+  const withoutReport = address ? formatHostPort(address) : 'no report'
   const facts = [
     report && (report.outdated ? 'peers unknown' : `${report.connected} of ${report.expected} peers`),
-    report ? `reported ${describeDuration(report.ageMs)} ago` : 'no report',
+    report ? `reported ${describeDuration(report.ageMs)} ago` : withoutReport,
     report && `version ${report.version}`,
     since !== undefined && `listed for ${describeDuration(Date.now() - since)}`,
   ]

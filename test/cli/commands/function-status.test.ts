@@ -63,6 +63,15 @@ describe('status --url', () => {
     )
   })
 
+  it('prints the address of a JavaScript service, and no advice for Erlang while none has registered', async (t) => {
+    const { app, put } = setUp()
+    const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false })
+    const { url } = await serveLoopback(t, (request, response) => void listener(request, response))
+    assert.doesNotMatch((await ask(t, url))[1], /cookie|register option/)
+    await put('api@h', { id: '1', address: { host: 'fd00::1', port: 3000 }, connectionless: true })
+    assert.match((await ask(t, url))[1], / api@h +\[fd00::1\]:3000$/m)
+  })
+
   it('prints the disconnects that no deploy explains first, and still exits with 0', async (t) => {
     const { url, report } = await serve(t)
     const closed = NODES.map((node, index) => [node, [{ reason: 'connection_closed', count: index + 1, node: 'b@h' }]])

@@ -468,7 +468,7 @@ describe("the health and the page give a source's own reason", () => {
 
   it('beside a registry, in which no node is registered', async () => {
     const { assertSays } = startWith(REFUSED, { registry: {} })
-    await assertSays('unknown', /HTTP 403.* No node is registered\. Check .*register option.*url or token/)
+    await assertSays('unknown', /HTTP 403.* No node is registered\. Check .*url or token/)
   })
 
   it('beside a registry whose members are connected, which stays the verdict', async () => {

@@ -13,6 +13,7 @@ import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { createFakeLog, looking } from '../../support/fakes.ts'
 import { functionOf } from '../../support/function-views.ts'
 import { topologiesOf } from '../../support/scripted.ts'
+import { setUp } from '../registry/registry-app.ts'
 
 const TOKEN = 'reader'
 const EVIL = '<script>alert(1)</script>@h'
@@ -190,4 +191,14 @@ test('a Worker serves the same files of the page as every other host: npm run bu
     assert.equal(await readFile(new URL(`../../../functions/public${path}`, import.meta.url), 'utf8'), body, path)
     assert.equal(await (await appWith('none').request(path)).text(), body)
   }
+})
+
+test('the page shows the address of a JavaScript service in place of a report, as text', async () => {
+  const { app, put } = setUp({ routes: pageRoutes })
+  const page = async () => await (await app.request('/')).text()
+  assert.doesNotMatch(await page(), /cookie|register option/)
+  await put('api@h', { id: '1', address: { host: '<b>', port: 3000 }, connectionless: true })
+  assert.match(await page(), /api@h<\/b><span>&\S+;b&\S+;:3000, listed for/)
+  await put('shop@h', { id: '1', address: { host: 'h', port: 9100 } })
+  assert.match(await page(), /shop@h<\/b><span>no report/)
 })
