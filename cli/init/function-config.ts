@@ -16,7 +16,7 @@ export interface HostConfig {
   readonly tokens: Step
 }
 
-const HOSTS_COMMENT = ` The nodes dial only these hosts: the private, carrier-grade NAT, unique local and loopback ranges.
+const HOSTS_COMMENT = ` The nodes dial only these hosts: the private, carrier-grade NAT, unique local and loopback ranges, and localhost.
  If a node's name has a host name or a public address, add a line for it, such as - "*.web.internal".`
 const AUTH_COMMENT = ' The hashes of the tokens. rollcall token prints the line for a new one.'
 

@@ -25,8 +25,8 @@ const INSTALL_BY_LOCK_FILE = new Map([
 export function startServicesStep(url: string): Step {
   return [
     'Start the services with these variables. Set them at run time, and with other values in each environment:',
-    `  ${url}, ROLLCALL_TOKEN, HOST and PORT`,
-    'HOST and PORT are where the others reach the service, such as 10.0.0.5 and 3000.',
+    `  ${url}, ROLLCALL_TOKEN, ROLLCALL_HOST and PORT`,
+    'The last two are where the others reach the service, such as 10.0.0.5 and 3000: docs/guides/javascript.md#the-address.',
   ]
 }
 
@@ -58,9 +58,10 @@ export function javascriptSteps(context: ServiceContext): { steps: Step[]; remar
     [
       ...section('In your service, add these lines after it has started to listen:', [
         "import { join } from 'rollcall/client'",
-        'const { ROLLCALL_URL: url, ROLLCALL_TOKEN: token, HOST: host, PORT: port } = process.env',
+        'const { ROLLCALL_URL: url, ROLLCALL_TOKEN: token, ROLLCALL_HOST: host, PORT: port } = process.env',
         `export const cluster = await join({ url, token, topology: ${literal}, address: { host, port } })`,
       ]),
+      'They need an ES module, so name the file .mjs. In CommonJS, use require, and call join in an async function.',
       'cluster.peers lists the other services. In your shutdown handler, call await cluster.leave().',
     ],
   ]

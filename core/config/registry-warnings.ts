@@ -4,7 +4,7 @@ import type { ConfigWarning, Warn } from './warnings.ts'
 
 type RegistryConfig = Pick<FunctionConfig, 'topologies' | 'auth'>
 
-/** The private, carrier-grade NAT, unique local and loopback ranges. */
+/** The private, carrier-grade NAT, unique local and loopback ranges. A host name matches no range, not even localhost. */
 export const PRIVATE_HOSTS: readonly string[] = [
   '10.0.0.0/8',
   '172.16.0.0/12',
@@ -13,6 +13,7 @@ export const PRIVATE_HOSTS: readonly string[] = [
   'fc00::/7',
   '127.0.0.0/8',
   '::1',
+  'localhost',
 ]
 
 // The stores of Workers and Lambda, whose URL is public.

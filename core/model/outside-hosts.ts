@@ -29,17 +29,20 @@ export function describeOutsideHosts(all: readonly OutsideNode[]): string {
   const fact = `${names} ${others.length === 0 ? 'is' : 'are'} outside the topology's hosts, and will not be dialled.`
   if (first === undefined || !isPlainHost(first.host)) return fact
   const condition = others.length === 0 ? 'If it is your node' : 'If they are your nodes'
-  const wildcard = wildcardFor(first.host)
-  const advice = wildcard === undefined ? GENERAL_ADVICE : `add this line under hosts: - "${wildcard}"`
+  const entry = hostsEntryFor(first.host)
+  const advice = entry === undefined ? GENERAL_ADVICE : `add this line under hosts: - "${entry}"`
   return `${fact} ${condition}, ${advice}`
 }
 
 /**
- * The entry for a host and the other hosts of its domain, because the next deploy may rename it. Undefined unless the
- * domain is private: under a public one, such as a cloud provider's, a wildcard would allow strangers.
+ * The entry for `hosts` that allows a host. A name without a dot, such as a Compose service, is its own entry. Any other
+ * name gets a wildcard, because the next deploy may rename it. Undefined for an address, and unless the domain is
+ * private: under a public one, such as a cloud provider's, a wildcard would allow strangers.
  */
-export function wildcardFor(host: string): string | undefined {
-  return isPlainHost(host) && PRIVATE_SUFFIX.test(host) ? `*${host.slice(host.indexOf('.'))}` : undefined
+export function hostsEntryFor(host: string): string | undefined {
+  if (!isPlainHost(host)) return undefined
+  if (!/[.:]/.test(host)) return host
+  return PRIVATE_SUFFIX.test(host) ? `*${host.slice(host.indexOf('.'))}` : undefined
 }
 
 /** Whether a host can be the subject of advice. Whoever registers a node chooses it, so it must not be a pattern. */

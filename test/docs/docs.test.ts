@@ -28,6 +28,7 @@ import {
   headingsOf,
   PLACEHOLDER,
   readDocument,
+  sectionOf,
 } from '../support/documents.ts'
 
 const ROOT = new URL('../..', import.meta.url)
@@ -176,12 +177,33 @@ describe('the documents', () => {
     const { url, client, directory, page } = await serveRegistry(t)
     const file = join(directory, 'peers.mjs')
     await writeFile(file, blocks(page, 'js')[0].replace('rollcall/client', '../../../clients/typescript/index.ts'))
-    t.mock.property(process, 'env', { ...process.env, ROLLCALL_URL: url, HOST: '10.0.0.9', PORT: '3000' })
+    t.mock.property(process, 'env', { ...process.env, ROLLCALL_URL: url, ROLLCALL_HOST: '10.0.0.9', PORT: '3000' })
     const { cluster } = await import(pathToFileURL(file).href)
     await cluster.leave()
     assert.deepEqual(cluster.peers, [{ name: 'app@10.0.0.2', address: { host: '10.0.0.2', port: 3000 }, meta: {} }])
     const listed = (await client.members()).members.map(({ node, status }) => `${node} ${status}`)
     assert.deepEqual(listed, ['app@10.0.0.2 up', 'service-3000@10.0.0.9 leaving'])
+  })
+
+  test('the lines for Next.js join once however often they are evaluated, and not during the build', async (t) => {
+    const { url, client, directory, page } = await serveRegistry(t)
+    const file = join(directory, 'peers.mjs')
+    const [lines] = blocks(sectionOf(page, 'Next.js'), 'js')
+    await writeFile(file, lines.replace('rollcall/client', '../../../clients/typescript/index.ts'))
+    const evaluate = async (copy) => await (await import(`${pathToFileURL(file).href}?${copy}`)).getCluster()
+    t.mock.property(process, 'env', { ...process.env, ROLLCALL_URL: url, ROLLCALL_HOST: '10.0.0.9', PORT: '3000' })
+    t.mock.method(console, 'warn', () => {})
+    t.after(() => delete globalThis.rollcallCluster)
+
+    process.env.NEXT_PHASE = 'phase-production-build'
+    await evaluate('build')
+    assert.equal((await client.members()).members.length, 1)
+
+    delete process.env.NEXT_PHASE
+    delete globalThis.rollcallCluster
+    const [first, second] = await Promise.all([evaluate('instrumentation'), evaluate('route')])
+    await first.leave()
+    assert.deepEqual([first === second, first.peers.length], [true, 1])
   })
 
   test('the example of a JavaScript node runs, is called, calls, and ends with SIGTERM', async (t) => {

@@ -89,10 +89,12 @@ describe('a CommonJS project', { skip: missing || missingTools() || oldestNode()
   })
 
   const [bun, deno] = ['Bun', 'Deno'].map((name) => hosts().find((host) => host.name === name))
-  for (const [name, command, skip] of [
-    ...[oldestNode(), ...promisedNodes()].map((node) => [`Node ${node.version}`, [`${node.bin}/node`], node.missing]),
-    ['Bun', [bun.program], bun.missing],
-    ['Deno', ['env', 'DENO_NO_UPDATE_CHECK=1', deno.program, 'run', '-A', '--unstable-detect-cjs'], deno.missing],
+  const nodes = [oldestNode(), ...promisedNodes()]
+  const runDeno = ['env', 'DENO_NO_UPDATE_CHECK=1', deno.program, 'run', '-A', '--unstable-detect-cjs']
+  for (const { name, command, skip } of [
+    ...nodes.map((node) => ({ name: `Node ${node.version}`, command: [`${node.bin}/node`], skip: node.missing })),
+    { name: 'Bun', command: [bun.program], skip: bun.missing },
+    { name: 'Deno', command: runDeno, skip: deno.missing },
   ]) {
     it(`gets the same module from require as from import, on ${name}`, { skip }, async () => {
       assert.equal(await run([...command, 'identity.js'], here), 'true,true,true\n')

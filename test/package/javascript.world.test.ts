@@ -57,7 +57,7 @@ async function createProject() {
 function launch(t, [program, ...args], { cwd, ...variables }) {
   const env = {
     ...process.env,
-    HOST: '127.0.0.1',
+    ROLLCALL_HOST: 'localhost',
     DENO_NO_UPDATE_CHECK: '1',
     DENO_DIR: join(cwd, '.deno'),
     ...variables,

@@ -45,7 +45,12 @@ async function startFunction(t, { port, ttl }) {
 }
 
 function startService(t, { url, port }) {
-  const { child, stop, log } = start(t, ['cache.mts'], { ROLLCALL_URL: url, ROLLCALL_TOKEN: TOKEN, HOST, PORT: port })
+  const { child, stop, log } = start(t, ['cache.mts'], {
+    ROLLCALL_URL: url,
+    ROLLCALL_TOKEN: TOKEN,
+    ROLLCALL_HOST: HOST,
+    PORT: port,
+  })
   const replies = createInterface(child.stdout)[Symbol.asyncIterator]()
 
   /** Types a line, and returns the state that the service prints. */

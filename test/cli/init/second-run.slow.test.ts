@@ -87,7 +87,7 @@ for (const [host, namedIn] of Object.entries(NAMED_IN)) {
       await enterApp(t)
       await init(host)
       renameSync(main, `${main}.old`)
-      edit(`${main}.old/rollcall.yaml`, /web:(.*?) +# The nodes dial.*::1\n/s, 'edited:$1')
+      edit(`${main}.old/rollcall.yaml`, /web:(.*?) +# The nodes dial.*- localhost\n/s, 'edited:$1')
       const before = configIn(`${main}.old`)
       assert.doesNotMatch(await init(host), /ROLLCALL_TOKEN=/)
       assert.deepEqual(configIn(main).auth, before.auth)

@@ -24,7 +24,7 @@ describe('a service with a faulty logger', () => {
     ['is false', false, /lacks debug/],
     ['throws', everyLevel(fail), /failed in warn\(\)/],
     ['rejects', everyLevel(async () => fail()), /failed in warn\(\)/],
-  ]) {
+  ] as const) {
     it(`survives an outage, and says once that it uses the console, if the logger ${fault}`, async (t) => {
       const printed = captureConsole(t)
       const world = openServices(t)

@@ -107,7 +107,6 @@ describe('a node that registers outside the private ranges', () => {
       'pi1.home.arpa': '*.home.arpa',
       'ec2-203-0-113-9.compute-1.amazonaws.com': undefined,
       'web1.internal.example.com': undefined,
-      internal: undefined,
       '2001:db8::1': undefined,
     })) {
       const { plan, healthWith } = openFunction()
@@ -117,6 +116,14 @@ describe('a node that registers outside the private ranges', () => {
       assert.equal(/^wildcard (.*)/m.exec(await plan(`c@${host}`))?.[1], wildcard, host)
       if (wildcard) assert.equal(hostOutside({ node: `c@${host.replace(/^\w+/, 'next')}` }, [wildcard]), undefined)
     }
+  })
+
+  it('gets the line to add if its name has no dot, and needs none for localhost', async () => {
+    const { plan, healthWith } = openFunction()
+    const { message } = await healthWith({ 'c@web-1': [0, 0], 'd@localhost': [0, 0] })
+    assert.match(message, /^c@web-1 is outside .* add this line under hosts: - "web-1"$/)
+    assert.match(await plan('c@web-1'), /^wildcard web-1$/m)
+    assert.equal(hostOutside({ node: 'c@web-1' }, ['web-1']), undefined)
   })
 
   it('gets no advice if its own name has a range or a wildcard', async () => {
