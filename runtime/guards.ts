@@ -2,6 +2,7 @@
 // where an error would crash the process, often only at the first outage.
 import { printable } from '../core/common/excerpt.ts'
 import { type Clock, systemClock } from './clock.ts'
+import { EVENT_SINK, type EventLog } from './emit-event.ts'
 import type { Log } from './log.ts'
 
 type Methods = Record<string, (...values: unknown[]) => unknown>
@@ -9,8 +10,11 @@ type Methods = Record<string, (...values: unknown[]) => unknown>
 const CONSOLE: Log = { debug() {}, info: print, warn: print, error: print }
 
 /** Returns a log that never throws. The console gets the lines that `given` fails to take, except for `debug`. */
-export function guardLog(given: Log): Log {
-  return withFallback(given, CONSOLE, { option: 'log', substitute: 'the console' })
+export function guardLog(given: EventLog): Log {
+  const log = withFallback(given, CONSOLE, { option: 'log', substitute: 'the console' })
+  // A logger that is a Proxy may return a method for any key, but only an agent's own log has a sink for events.
+  const sink = EVENT_SINK in Object(given) ? given[EVENT_SINK] : undefined
+  return Object.defineProperty(log, EVENT_SINK, { value: sink })
 }
 
 /** Returns a clock that never throws or rejects. Without `given`, it is the system's. */
@@ -57,7 +61,7 @@ function withFallback<Given extends object>(
   const missing = names.filter((name) => typeof (given as Methods)[name] !== 'function')
   if (missing.length > 0) warnOnce(`lacks ${missing.join('(), ')}()`)
   const methods = names.map((name) => [name, (...values: unknown[]) => call(name, values)])
-  // The other members stay available: an agent's log has a sink for events, and a custom source may call `child`.
+  // The other members stay available, because a custom source may call pino's `child`.
   return Object.setPrototypeOf(Object.fromEntries(methods), Object(given))
 }
 

@@ -23,6 +23,7 @@ describe('a service with a faulty logger', () => {
     ['is a function', () => {}, /lacks debug\(\), info\(\), warn\(\), error\(\)/],
     ['is false', false, /lacks debug/],
     ['throws', everyLevel(fail), /failed in warn\(\)/],
+    ['is a Proxy whose every method throws', new Proxy({}, { get: () => fail }), /failed in warn\(\)/],
     ['rejects', everyLevel(async () => fail()), /failed in warn\(\)/],
   ] as const) {
     it(`survives an outage, and says once that it uses the console, if the logger ${fault}`, async (t) => {
