@@ -7,6 +7,7 @@ import { createClient, join as joinCluster } from '../../clients/typescript/inde
 import { missingTools, MODULES, toolOf } from '../peers/javascript/tools.ts'
 import { blocks, readDocument, sectionOf } from '../support/documents.ts'
 import { freePort } from '../support/free-ports.ts'
+import { missingNamespaces } from '../support/namespaces.ts'
 import { startServe } from '../support/serve-process.ts'
 import { until } from '../support/until.ts'
 import { installPackage, run } from './installed.ts'
@@ -30,6 +31,16 @@ import winston from 'winston'
 const logger = winston.createLogger({ transports: [new winston.transports.Console()] })
 ${LOG_LINES}
 await join({ topology: 'web', address: null, log })`
+
+// A primary with one worker, which prints the group that it registers.
+const GROUP = `import cluster from 'node:cluster'
+import { join } from 'rollcall/client'
+if (cluster.isPrimary) cluster.fork()
+else await join({ url: 'http://function.test', topology: 'web', address: { host: 'localhost', port: 3000 }, fetch: print })
+function print(_url, { body }) {
+  console.log(process.ppid, JSON.parse(body).workerGroup)
+  process.exit()
+}`
 
 // Short enough to outlast several leases, and long enough for a busy machine.
 const TOPOLOGY = { interval: '1s', sources: [{ registry: { ttl: '10s' } }] }
@@ -89,6 +100,7 @@ describe("the guide's lines", { skip: missing || missingTools(), concurrency: tr
   before(async () => {
     await writeFile(join(directory, 'service.mjs'), SERVICE)
     await writeFile(join(directory, 'winston.mjs'), WINSTON)
+    await writeFile(join(directory, 'group.mjs'), GROUP)
     await symlink(join(MODULES, 'winston'), join(directory, 'node_modules/winston'))
   })
 
@@ -122,6 +134,14 @@ describe("the guide's lines", { skip: missing || missingTools(), concurrency: tr
     const port = await freePort()
     for (const listen of [port, await freePort()]) await (await openPm2(t, { url, port, listen })).start(2)
     await until('the reason', async () => (await health()).reasons.some(({ code }) => code === 'duplicate_name'))
+  })
+
+  it('tell apart two containers with the same host name and pids', { skip: missingNamespaces() }, async () => {
+    const command = ['unshare', '--pid', '--fork', '--mount-proc', 'node', 'group.mjs']
+    const first = await run(command, { cwd: directory, bin })
+    const second = await run(command, { cwd: directory, bin })
+    for (const printed of [first, second]) assert.match(printed, /^1 workers-/)
+    assert.notEqual(first, second)
   })
 
   it('give winston the message', async () => {
