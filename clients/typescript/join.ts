@@ -33,7 +33,7 @@ const START_MS = 5_000
 // A timer may fire late, and `leave` promises 2 s.
 const LEAVE_MS = 1_900
 
-// A function before 0.7.0 ignores `gateway`. It lists the gateway, but neither counts nor dials a member that is leaving.
+// A function before 0.7.0 ignores `gateway`. It lists a member that is leaving, but neither counts nor dials it.
 const GATEWAY = { gateway: true, status: 'leaving' } as const
 
 const CONSOLE_LOG: Log = { debug() {}, info: print, warn: print, error: print }

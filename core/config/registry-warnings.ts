@@ -4,7 +4,7 @@ import type { ConfigWarning, Warn } from './warnings.ts'
 
 type RegistryConfig = Pick<FunctionConfig, 'topologies' | 'auth'>
 
-/** The private, carrier-grade NAT, unique local and loopback ranges. A host name matches no range, not even localhost. */
+/** The private, carrier-grade NAT, unique local and loopback ranges. No range matches the name localhost. */
 export const PRIVATE_HOSTS: readonly string[] = [
   '10.0.0.0/8',
   '172.16.0.0/12',

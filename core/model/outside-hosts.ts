@@ -35,8 +35,8 @@ export function describeOutsideHosts(all: readonly OutsideNode[]): string {
 }
 
 /**
- * The entry for `hosts` that allows a host. A name without a dot, such as a Compose service, is its own entry. Any other
- * name gets a wildcard, because the next deploy may rename it. Undefined for an address, and unless the domain is
+ * The entry for `hosts` that allows a host. A name without a dot, such as a Compose service, is its own entry. Any
+ * other name gets a wildcard, because the next deploy may rename it. Undefined for an address, and unless the domain is
  * private: under a public one, such as a cloud provider's, a wildcard would allow strangers.
  */
 export function hostsEntryFor(host: string): string | undefined {
