@@ -193,14 +193,14 @@ describe('the documents', () => {
     const evaluate = async (copy) => await (await import(`${pathToFileURL(file).href}?${copy}`)).getCluster()
     t.mock.property(process, 'env', { ...process.env, ROLLCALL_URL: url, ROLLCALL_HOST: '10.0.0.9', PORT: '3000' })
     t.mock.method(console, 'warn', () => {})
-    t.after(() => delete globalThis.rollcallCluster)
+    t.after(() => delete globalThis.rollcall)
 
     process.env.NEXT_PHASE = 'phase-production-build'
     await evaluate('build')
     assert.equal((await client.members()).members.length, 1)
 
     delete process.env.NEXT_PHASE
-    delete globalThis.rollcallCluster
+    delete globalThis.rollcall
     const [first, second] = await Promise.all([evaluate('instrumentation'), evaluate('route')])
     await first.leave()
     assert.deepEqual([first === second, first.peers.length], [true, 1])

@@ -111,7 +111,7 @@ describe('a CommonJS project', { skip: missing || missingTools() || oldestNode()
 describe('the tarball', { skip: missing || missingTools() }, () => {
   it('passes publint', async () => {
     // The example plugin is a package of its own, which needs `exports` to load itself by name.
-    const findings = (await run([toolOf('publint'), tarball], here)).match(/^\d+\. .*/gm)
+    const findings = (await run(['env', 'NO_COLOR=1', toolOf('publint'), tarball], here)).match(/^\d+\. .*/gm)
     assert.match(findings.join('\n'), /^1\. \.\/examples\/plugin\/package\.json has an "exports" field.*$/)
   })
 

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { mkdir, mkdtemp, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { missingTools, MODULES as TOOLS } from '../peers/javascript/tools.ts'
 import { blocks, documents, readDocument } from '../support/documents.ts'
 import { installPackage, run } from './installed.ts'
 
@@ -46,8 +47,11 @@ async function assertCompiles(files: Record<string, string>): Promise<void> {
   assert.equal(await run([join(MODULES, '.bin/tsc'), ...FLAGS, ...Object.keys(files)], { cwd, bin }), '')
 }
 
-describe('tsc --strict, with the installed package', { skip: missing }, () => {
-  before(() => symlink(join(MODULES, '@types/pg'), join(directory, 'node_modules/@types/pg')))
+describe('tsc --strict, with the installed package', { skip: missing || missingTools() }, () => {
+  before(async () => {
+    await symlink(join(MODULES, '@types/pg'), join(directory, 'node_modules/@types/pg'))
+    await symlink(join(TOOLS, 'winston'), join(directory, 'node_modules/winston'))
+  })
 
   it('compiles every example of the manual as TypeScript', async () => {
     await assertCompiles(examples('m?[jt]s|javascript|typescript', 'ts'))

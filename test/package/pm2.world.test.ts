@@ -14,7 +14,7 @@ import { installPackage, run } from './installed.ts'
 
 const guide = await readDocument('docs/guides/javascript.md')
 const [LINES] = blocks(guide, 'js')
-const [LOG_LINES] = blocks(sectionOf(guide, 'Options'), 'js')
+const [WINSTON] = blocks(sectionOf(guide, 'Options'), 'js')
 
 // A worker notes its pid once it has joined.
 const SERVICE = `import { once } from 'node:events'
@@ -25,12 +25,6 @@ ${LINES}
 process.once('SIGINT', () => cluster.leave().then(() => process.exit()))
 appendFileSync(process.env.JOINED, process.pid + '\\n')
 process.send('ready')`
-
-const WINSTON = `import { join } from 'rollcall/client'
-import winston from 'winston'
-const logger = winston.createLogger({ transports: [new winston.transports.Console()] })
-${LOG_LINES}
-await join({ topology: 'web', address: null, log })`
 
 // A primary with one worker, which prints the group that it registers.
 const GROUP = `import cluster from 'node:cluster'
