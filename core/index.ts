@@ -35,7 +35,7 @@ export type { CallerInput as PlanInput, CallerTopology as PlanTopology }
  * Computes which nodes to connect to and which to disconnect from, with a reason for each. Pure: the same input gives the same output.
  * Pass the returned `state` to the next call, and `undefined` or `null` to the first. docs/removal.md has the rules.
  * Throws `usage` for an argument that it cannot work with, and `plan_contradiction` if the plan violates an invariant.
- * The caller then keeps its old state and changes nothing. Other invalid input causes an `input_invalid` event.
+ * The caller then keeps its old state and changes nothing. An invalid policy value causes an `input_invalid` event.
  *
  * @example
  * import { defaultPolicy, plan, up } from 'rollcall/core'
