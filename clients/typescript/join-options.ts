@@ -28,7 +28,6 @@ export interface JoinOptions extends Pick<CallerOptions, 'token' | 'readToken' |
 
 /** The options of a service or of a gateway. {@link JoinOptions} has no `null`, because programs read its `address`. */
 export interface AnyJoinOptions extends Omit<JoinOptions, 'address'> {
-  /** Where the other services reach this one. With `null`, this is a gateway: it gets the list, and is in nobody's. */
   readonly address: JoinOptions['address'] | null
 }
 

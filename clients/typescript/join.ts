@@ -11,7 +11,7 @@ import { guardClock, guardLog, logFailure } from '../../runtime/guards.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { createClient, type Listing, type Registered, type Registration, type RequestOptions } from './client.ts'
-import { type AnyJoinOptions, clientOptionsOf, identityOf, type JoinOptions, unknownOptionsOf } from './join-options.ts'
+import { clientOptionsOf, identityOf, type JoinOptions, unknownOptionsOf } from './join-options.ts'
 import { createLeaseKeeper } from './lease.ts'
 import { nextPeers, type Peer, type PeerChange, peersMissingFrom, type TrackedPeer } from './peer-list.ts'
 import { workerGroupOf } from './worker-group.ts'
@@ -48,9 +48,13 @@ const CONSOLE_LOG: Log = { debug() {}, info: print, warn: print, error: print }
  * await cluster.leave()
  */
 // A call gets the default of `Address`, so it may pass `null`. A wrapper with the type `typeof join` gets the
-// constraint, so one that was written for 0.6.0 can still read `options.address.host`.
+// constraint, so one that was written for 0.6.0 can still read `options.address.host`. The signature has only
+// exported names, because a wrapper's declarations must be able to repeat it.
 export async function join<Address extends JoinOptions['address'] = Added<null>>(
-  options: AnyJoinOptions & { readonly address: NoInfer<Address> },
+  options: Omit<JoinOptions, 'address'> & {
+    /** Where the other services reach this one. `null` makes it a gateway, which gets the list and is in none. */
+    readonly address: JoinOptions['address'] | null
+  } & { readonly address: NoInfer<Address> },
 ): Promise<Cluster> {
   const { onChange } = options
   const log = guardLog(options.log ?? CONSOLE_LOG)

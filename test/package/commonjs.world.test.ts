@@ -50,6 +50,12 @@ join({ topology: 'web', address: null }).then((cluster: Cluster) => console.log(
 // @ts-expect-error An address has a host and a port.
 export const wrong = () => join({ topology: 'web', address: '10.0.0.1:3000' })`,
 
+  'wrapper.ts': `import { join } from 'rollcall/client'
+
+const traced = <Values extends unknown[], Result>(call: (...values: Values) => Result) => (...values: Values) => call(...values)
+export const tracedJoin = traced(join)
+export const checked = (options: Parameters<typeof join>[0]) => options`,
+
   'mixed.ts': `import { createAgent } from 'rollcall/agent'
 import { type Client, createClient } from 'rollcall/client'
 import { parseConfig } from 'rollcall/core'
@@ -86,6 +92,11 @@ describe('a CommonJS project', { skip: missing || missingTools() || oldestNode()
   it('passes the types of the core to the entries that are only ES modules, with module: nodenext', async () => {
     const options = ['--strict', '--noEmit', '--types', 'node', '--module', 'nodenext']
     assert.equal(await run(['node', TYPESCRIPT_5, ...options, 'mixed.ts'], here), '')
+  })
+
+  it('can export a wrapper of join whose type is inferred, with declarations', async () => {
+    const options = ['--strict', '--declaration', '--types', 'node', '--module', 'nodenext', '--outDir', 'declared']
+    assert.equal(await run(['node', TYPESCRIPT_5, ...options, 'wrapper.ts'], here), '')
   })
 
   const [bun, deno] = ['Bun', 'Deno'].map((name) => hosts().find((host) => host.name === name))
