@@ -1,7 +1,8 @@
 // Extracts and validates the part of a config that a discovery function uses. The Lambda and Worker checks share it.
 import { configError } from '../../core/schema/errors.ts'
 import type { FunctionConfig } from '../../core/config/function-config.ts'
-import { type AppOptions, buildApp } from '../../functions/api/app.ts'
+import type { AppOptions } from '../../functions/api/app-options.ts'
+import { buildApp } from '../../functions/api/app.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
 import { registryWarnings } from '../../core/config/registry-warnings.ts'
 import { createWarn } from '../../core/config/warnings.ts'

@@ -50,6 +50,9 @@ export const NO_WAIT_HEADERS = { 'Rollcall-Wait': 'no' }
 /** The headers of a JSON response that no proxy may store. */
 export const UNCACHED = { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' }
 
+/** A proxy may store a list, but must revalidate it for each request: an outdated list is worse than a late one. */
+export const REVALIDATED = { ...UNCACHED, 'Cache-Control': 'private, no-cache' }
+
 /** The route of one member. */
 export const MEMBER_ROUTE = '/v1/topologies/:topology/members/:node'
 

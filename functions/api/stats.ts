@@ -1,7 +1,13 @@
+// Counts the requests of an app, and gathers its stats for /metrics and the `metrics` log line.
 import type { Health } from '../../core/health/health.ts'
 import type { Observation } from '../../core/model/member.ts'
-import type { RegistryApp } from './registry-app.ts'
+import type { Log } from '../../runtime/log.ts'
+import type { SavedState } from '../cache/saved-state.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
+import type { DisconnectCounters } from '../health/disconnect-counter.ts'
+import type { HealthMonitor } from '../health/monitor.ts'
+import type { RequestContext } from './context.ts'
+import type { RegistryApp } from './registry-app.ts'
 
 /** The number of requests, by route and by status. */
 export type RequestCounts = Record<string, Record<number, number>>
@@ -29,8 +35,57 @@ export interface TopologyStats {
   }[]
 }
 
+/** The parts of the app that its stats use. */
+interface StatsParts {
+  readonly registration: RegistryApp
+  readonly health: HealthMonitor
+  readonly log: Log
+  readonly now: () => number
+  readonly logsFigures: boolean | undefined
+  /** The counters of the app that this one replaces at a reload. */
+  readonly kept: { readonly requests: RequestCounts; readonly counters: DisconnectCounters } | undefined
+  readonly saved: SavedState | undefined
+}
+
+const STATS_INTERVAL_MS = 60_000
+
+/** Creates the stats of an app. `count` takes each response, and `stats` returns those of the given topologies. */
+export function createStats(caches: readonly TopologyCache[], parts: StatsParts) {
+  const { registration, health, log, now, logsFigures, kept, saved } = parts
+  let requests: RequestCounts = kept?.requests ?? {}
+  // An app that never lasts a minute must log its metrics too.
+  let loggedAt = saved ? Number(saved.get('metrics') ?? 0) : now()
+
+  function count(route: string, status: number, { cache }: RequestContext): void {
+    const counts = (requests[route] ??= {})
+    counts[status] = (counts[status] ?? 0) + 1
+    if (cache !== undefined) health.check(cache)
+    if (!logsFigures || Math.abs(now() - loggedAt) < STATS_INTERVAL_MS) return
+    // Skip the topologies that another instance owns: this one has never queried their sources.
+    const own = caches.filter(({ sources }) => sources.some((source) => source.last()))
+    if (saved && own.length === 0) return
+    log.info(stats(own), 'metrics')
+    loggedAt = now()
+    saved?.set('metrics', loggedAt, STATS_INTERVAL_MS)
+    requests = {}
+  }
+
+  function stats(some: readonly TopologyCache[]): FunctionStats {
+    return {
+      requests,
+      topologies: some.map((cache) => ({
+        ...statsOf(cache, registration, now()),
+        health: health.of(cache).status,
+        ...(kept && { disconnects: kept.counters.read(cache) }),
+      })),
+    }
+  }
+
+  return { count, stats }
+}
+
 /** Reads the stats from a topology's cache, without querying any source. */
-export function statsOf(cache: TopologyCache, registration: RegistryApp, time: number): TopologyStats {
+function statsOf(cache: TopologyCache, registration: RegistryApp, time: number): TopologyStats {
   return {
     topology: cache.topology,
     members: cache.snapshot()?.members.length ?? 0,

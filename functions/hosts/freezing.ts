@@ -10,7 +10,7 @@ import { describeError } from '../../core/common/error.ts'
 import type { Observation } from '../../core/model/member.ts'
 import { systemClock } from '../../runtime/clock.ts'
 import { waitAtMost, withDeadline } from '../../runtime/with-timeout.ts'
-import type { FreezingHost } from '../api/app.ts'
+import type { FreezingHost } from '../api/app-options.ts'
 import type { CachedSource, RunLookup } from '../cache/cached-source.ts'
 import { DEADLINE_MS, FRESH_WAIT_MS, untilServable, type WaitForSources } from '../cache/deadline.ts'
 

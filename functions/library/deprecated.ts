@@ -1,5 +1,5 @@
 // The names of the first release, which `rollcall/functions` still accepts. Nothing outside this directory knows them.
-import type { AppOptions } from '../api/app.ts'
+import type { AppOptions } from '../api/app-options.ts'
 import type { CachedSource } from '../cache/cached-source.ts'
 import type { MembersSnapshot } from '../cache/snapshot.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'

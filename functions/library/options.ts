@@ -1,7 +1,7 @@
-// The options that a program gives to an app of `rollcall/functions`, and their translation to those of api/app.ts.
+// The options that a program gives to an app of `rollcall/functions`, and their translation to those of api/.
 import type { Added, WithAdded } from '../../core/common/added.ts'
 import { dnsTransports, hasSystemDns } from '../../sources/shared/dns-transports.ts'
-import type * as internal from '../api/app.ts'
+import type * as internal from '../api/app-options.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import { createFreezingHost } from '../hosts/freezing.ts'
 import { type CompatCache, type DeprecatedAppOptions, renamedOptionsOf, withDeprecatedNames } from './deprecated.ts'

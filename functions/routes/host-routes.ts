@@ -1,5 +1,5 @@
 // The routes that only some hosts have. A host passes the ones it wants as `routes`, so the others stay out of its bundle.
-import type { CallerlessRoute, ExportedRoute } from '../api/app.ts'
+import type { CallerlessRoute, ExportedRoute } from '../api/app-options.ts'
 import { waitAtMost } from '../../runtime/with-timeout.ts'
 import { DEADLINE_MS } from '../cache/deadline.ts'
 import type { CustomCache } from '../cache/public-types.ts'

@@ -2,7 +2,7 @@ import { setTimeout } from 'node:timers/promises'
 import { HEALTH_STATUSES } from '../../core/health/health.ts'
 import { type Metric, METRICS_TYPE, renderMetrics, type Sample } from '../../runtime/exposition.ts'
 import { VERSION } from '../../runtime/version.ts'
-import type { Route } from '../api/app.ts'
+import type { Route } from '../api/app-options.ts'
 import type { FunctionStats } from '../api/stats.ts'
 import { untilCurrent } from '../health/monitor.ts'
 

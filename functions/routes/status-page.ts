@@ -2,7 +2,7 @@
 // token can read.
 import { describeDuration } from '../../core/schema/duration.ts'
 import type { HealthDocument, MembersDocument } from '../../core/api/documents.ts'
-import type { ExportedRoute } from '../api/app.ts'
+import type { ExportedRoute } from '../api/app-options.ts'
 import { describeCount, type Html, html } from '../../runtime/page/html.ts'
 import { tokenForm, PAGE_HEADERS, renderPage } from '../../runtime/page/page.ts'
 import { REFRESH_MS } from '../../runtime/page/script.ts'

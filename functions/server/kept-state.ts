@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { FunctionConfig, TopologyConfig } from '../../core/config/function-config.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { StatefulParts } from '../api/app.ts'
+import type { StatefulParts } from '../api/app-options.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import { createDisconnectCounters } from '../health/disconnect-counter.ts'
 import { createHealthMonitor, type HealthMonitor } from '../health/monitor.ts'

@@ -10,7 +10,8 @@ import {
   problemSchema,
   topologiesDocumentSchema,
 } from '../../../core/api/documents.ts'
-import { type AppOptions, buildApp, buildReadOnlyApp } from '../../../functions/api/app.ts'
+import type { AppOptions } from '../../../functions/api/app-options.ts'
+import { buildApp, buildReadOnlyApp } from '../../../functions/api/app.ts'
 import { description, readiness } from '../../../functions/routes/host-routes.ts'
 import openapi from '../../../functions/public/openapi.json' with { type: 'json' }
 import {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { membersDocumentSchema, problemSchema } from '../../../core/api/documents.ts'
-import { type AppOptions, buildApp } from '../../../functions/api/app.ts'
+import type { AppOptions } from '../../../functions/api/app-options.ts'
+import { buildApp } from '../../../functions/api/app.ts'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { createClock, createMemoryLog, topologiesOf } from '../../support/scripted.ts'
 
