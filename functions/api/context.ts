@@ -44,6 +44,9 @@ export interface Authorized {
   readonly cache: TopologyCache
 }
 
+/** The work of a route below a topology. */
+export type TopologyHandler = (c: RequestContext, authorized: Authorized) => Promise<Reply>
+
 /** Tells a caller that long polling is unavailable. Without this header, it would poll in a tight loop. */
 export const NO_WAIT_HEADERS = { 'Rollcall-Wait': 'no' }
 

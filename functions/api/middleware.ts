@@ -1,5 +1,6 @@
-// The middleware around every route. It assigns the request id, handles CORS, turns errors into problem details and logs the request. It is a plain
-// wrapper, not Hono middleware, so that a synchronous handler can respond without a promise.
+// The middleware around every route. It assigns the request id, handles CORS, turns errors into problem details and
+// logs the request. It wraps each handler, because Hono middleware would also run for the routes of a program that
+// mounts the app.
 import type { RollcallError } from '../../core/common/error.ts'
 import type { Log, LogLevel } from '../../runtime/log.ts'
 import type { RequestContext } from './context.ts'
@@ -37,7 +38,7 @@ const REQUEST_ID = /^[\w.-]{1,64}$/
 export function createMiddleware({ log, now, cors, compress, guard, onResponse }: MiddlewareOptions) {
   const vary = ['Accept', compress && 'Accept-Encoding', cors && 'Origin'].filter(Boolean).join(', ')
 
-  return (handle: RouteHandler, route?: string) => (c: RequestContext) => {
+  return (handle: RouteHandler, route?: string) => async (c: RequestContext) => {
     const startedAt = now()
     const { method } = c.req
     const givenId = c.req.header('x-request-id') ?? ''
@@ -72,8 +73,7 @@ export function createMiddleware({ log, now, cors, compress, guard, onResponse }
 
     try {
       guard?.(c.req.raw)
-      const reply = shared && method === 'OPTIONS' ? PREFLIGHT : handle(c)
-      return reply instanceof Promise ? reply.then(send).catch(fail) : send(reply)
+      return send(shared && method === 'OPTIONS' ? PREFLIGHT : await handle(c))
     } catch (error) {
       return fail(error)
     }

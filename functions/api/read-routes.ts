@@ -36,18 +36,12 @@ const TAKES_GZIP = /\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))/i
 
 /** Creates the handlers of these routes, and the views of the members that other routes share. */
 export function createReadRoutes({ now, compress, registration, health, refreshed }: ReadParts) {
-  const lastServed = new Map<TopologyCache, CurrentMembers>()
-
-  function listMembers(c: RequestContext, { cache }: Authorized): Reply | Promise<Reply> {
-    return after(refreshed(c, cache), () =>
-      after(registration.waitForChange(c, cache), (waitHeaders) => membersReply(c, cache, waitHeaders)),
-    )
-  }
-
-  function membersReply(c: RequestContext, cache: TopologyCache, waitHeaders: object | undefined): Reply {
+  async function listMembers(c: RequestContext, { cache }: Authorized): Promise<Reply> {
+    await refreshed(c, cache)
+    const waitHeaders = await registration.waitForChange(c, cache)
     const { snapshot: whole, time, headers } = current(cache)
     const isWanted = c.req.url.includes('?') ? parseMemberFilter(c.req.queries()) : undefined
-    const all = waitHeaders === undefined ? headers : { ...headers, ...waitHeaders }
+    const all = { ...headers, ...waitHeaders }
     if (matchesEtag(whole.etag, c.req.header('if-none-match'))) return { status: 304, headers: all, body: null }
     const snapshot = isWanted ? whole.only(whole.members.filter(isWanted).map((each) => dated(each, cache))) : whole
     if (wantsText(c)) return ok(snapshot.lines(), { ...all, ...PLAIN })
@@ -87,27 +81,13 @@ export function createReadRoutes({ now, compress, registration, health, refreshe
 
   function current(cache: TopologyCache): CurrentMembers {
     const snapshot = cache.snapshot()
-    const last = lastServed.get(cache)
     if (snapshot === undefined) {
       const message = 'No source has responded yet. See /v1/topologies and the log.'
       throw problem('no_answer_yet', message, cache.retryAfterMs())
     }
     const time = now()
-    // A busy function serves dozens of calls in the same millisecond.
-    if (last?.snapshot === snapshot && last.time === time) return last
-    const headers = { ...REVALIDATED, ETag: snapshot.etag, ...agesOf(snapshot, time) }
-    const made = { snapshot, time, headers }
-    lastServed.set(cache, made)
-    return made
+    return { snapshot, time, headers: { ...REVALIDATED, ETag: snapshot.etag, ...agesOf(snapshot, time) } }
   }
 
   return { listMembers, showMember, showHealth, dated, current }
-}
-
-/** Continues with a value at once, or when its promise resolves. Hono and its adapters send a response faster if it is not a promise. */
-export function after<Value, Result>(
-  value: Value | Promise<Value>,
-  use: (value: Value) => Result | Promise<Result>,
-): Result | Promise<Result> {
-  return value instanceof Promise ? value.then(use) : use(value)
 }

@@ -3,14 +3,14 @@
 import type { TopologyConfig } from '../../core/config/config.ts'
 import { parseDuration } from '../../core/schema/duration.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import { type Authorized, type RequestContext, MEMBER_ROUTE, type Owner, NO_WAIT_HEADERS } from './context.ts'
+import { type RequestContext, MEMBER_ROUTE, type Owner, NO_WAIT_HEADERS, type TopologyHandler } from './context.ts'
 import type { RouteHandler } from './middleware.ts'
 import type { SourceLoaders } from '../cache/cached-source.ts'
 import { waitAtMost } from '../../runtime/with-timeout.ts'
 import { DEADLINE_MS } from '../cache/deadline.ts'
 import type { SavedState } from '../cache/saved-state.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
-import { problem, type Reply } from '../http/problem.ts'
+import { problem } from '../http/problem.ts'
 import { createRegistryRoutes, type RegistryParts } from './registry-routes.ts'
 import { createRegistry, type Registry, type RegistryContext } from '../registry/registry.ts'
 import type { Stores } from '../stores/store.ts'
@@ -22,7 +22,7 @@ export interface RegistryApp {
   /** Returns the loader of a topology's registry, if the topology has one. Throws `config` if this host cannot store its leases. */
   loadersFor(topology: string, config: TopologyConfig): SourceLoaders
   /** Waits for a new revision, for at most `?wait=`. If long polling is unavailable, returns a header that says so. */
-  waitForChange(c: RequestContext, cache: TopologyCache): object | undefined | Promise<undefined>
+  waitForChange(c: RequestContext, cache: TopologyCache): Promise<object | undefined>
   /** The times of each registered node, if the topology has a registry. */
   leasesOf(cache: TopologyCache): Registry['leases'] | undefined
   /** The topology's registry, if it has one. */
@@ -37,7 +37,7 @@ export interface RegistryApp {
 
 interface RouteParts extends Omit<RegistryParts, 'registries' | 'context'> {
   addRoute: (method: string, path: string, handle: RouteHandler) => void
-  inTopology: (verb: 'register', handle: (c: RequestContext, authorized: Authorized) => Promise<Reply>) => RouteHandler
+  inTopology: (verb: 'register', handle: TopologyHandler) => RouteHandler
 }
 
 /** The longest poll. Most proxies and load balancers close a request without a response after one minute. */
@@ -90,7 +90,7 @@ export function createRegistryApp(
       return { registry: async () => registry.source }
     },
 
-    waitForChange(c, cache) {
+    async waitForChange(c, cache) {
       const wait = c.req.query('wait')
       if (wait === undefined) return undefined
       const ms = parseDuration(wait)
@@ -99,7 +99,8 @@ export function createRegistryApp(
       const snapshot = cache.snapshot()
       if (snapshot === undefined || !matchesEtag(snapshot.etag, c.req.header('if-none-match'))) return undefined
       const options = { ms: Math.min(ms, MAX_WAIT_MS), signal: c.req.raw.signal }
-      return waitersOf(cache, longPoll).wait(snapshot, options) ?? NO_WAIT_HEADERS
+      const changed = waitersOf(cache, longPoll).wait(snapshot, options)
+      return changed === undefined ? NO_WAIT_HEADERS : await changed
     },
 
     leasesOf: ({ topology }) => registries.get(topology)?.leases,
