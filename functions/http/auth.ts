@@ -36,18 +36,28 @@ export function createAuthenticate(auth: Config['auth'], now: () => number = Dat
   if (auth === 'none') return () => ANYONE
   if (auth === undefined) return refuseAll
   const known = new Map(auth.map((entry) => [entry.sha256, entry]))
+  const digestOf = chooseDigest()
 
   return async (authorization = '', named) => {
     const token = tokenOf(authorization)
     if (token === undefined) throw refusal(authorization)
-    const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(token))
     // The time of this lookup may reveal a digest. That is harmless: nobody can compute 32 random bytes from their digest.
-    const entry = known.get(Array.from(new Uint8Array(digest), (byte) => byte.toString(16).padStart(2, '0')).join(''))
+    const entry = known.get(await digestOf(token))
     if (entry === undefined) throw refusal(authorization)
     const { name, until } = entry
     named?.(name)
     if (until === undefined || now() < expiryOf(until)) return entry
     throw problem('unauthenticated', `Token ${name} has expired (valid until ${until}).`)
+  }
+}
+
+/** Returns SHA-256 in hex. On Node.js, Web Crypto uses another thread, which costs a third of a whole request. */
+function chooseDigest(): (token: string) => string | Promise<string> {
+  const nodeCrypto = globalThis.process?.getBuiltinModule?.('node:crypto')
+  if (nodeCrypto !== undefined) return (token) => nodeCrypto.createHash('sha256').update(token).digest('hex')
+  return async (token) => {
+    const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(token))
+    return Array.from(new Uint8Array(digest), (byte) => byte.toString(16).padStart(2, '0')).join('')
   }
 }
 
