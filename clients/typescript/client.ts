@@ -6,7 +6,7 @@ import { excerpt, firstLine } from '../../core/common/excerpt.ts'
 import type { DuplicateNotice } from '../../core/health/claimants.ts'
 import type { HealthReport } from '../../core/health/report.ts'
 import { type Member, mergeMembers } from '../../core/model/member.ts'
-import { MAX_REGISTRATION_BYTES } from '../../core/model/member-schema.ts'
+import { MAX_REGISTRATION_BYTES, MAX_WAIT_MS } from '../../core/api/limits.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { newestIncarnations } from '../../core/sources/newest-incarnation.ts'
 import {
@@ -137,8 +137,6 @@ interface CachedListing {
   readonly etag: string
   readonly listing: Listing
 }
-
-const MAX_WAIT_MS = 30_000
 
 /**
  * Creates a client for one topology of a deployed function. Its calls reject with the function's error code, or with `http_<status>`,

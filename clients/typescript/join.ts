@@ -4,7 +4,7 @@
 import type { Added } from '../../core/common/added.ts'
 import { AnyCodeError, describeError, RollcallError } from '../../core/common/error.ts'
 import { printable } from '../../core/common/excerpt.ts'
-import { MAX_REGISTRATION_BYTES } from '../../core/model/member-schema.ts'
+import { MAX_REGISTRATION_BYTES } from '../../core/api/limits.ts'
 import { describeOutsideHosts, findOutside } from '../../core/model/outside-hosts.ts'
 import { backgroundClock } from '../../runtime/clock.ts'
 import { guardClock, guardLog, logFailure } from '../../runtime/guards.ts'

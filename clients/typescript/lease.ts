@@ -3,6 +3,7 @@
 // nothing is renewed while another process holds the lease for the same node name, so that the two do not keep replacing each other.
 // A replaced node still sends its report, so that the function knows that both run.
 import type { Claim } from '../../core/api/lease.ts'
+import { MIN_TTL_MS } from '../../core/api/limits.ts'
 import { describeError } from '../../core/common/error.ts'
 import { type Duplicate, DUPLICATE_ADVICE } from '../../core/health/claimants.ts'
 import type { Notice } from '../../core/model/notice.ts'
@@ -67,8 +68,6 @@ export const ONCE = 'once'
 
 // The default of a registry. It is used until the registry has granted a lease.
 const TTL_MS = 30_000
-// If a response grants less, renewals would follow each other without a pause.
-const MIN_TTL_MS = 1_000
 // When to renew, as fractions of the TTL since the start of the last call. An earlier renewal has no effect on an older registry, which writes
 // nothing while more than two thirds are left. Nodes often start together, so their first renewals are spread over a longer time.
 const [EARLIEST, LATEST, LATEST_AT_FIRST] = [1 / 3, 0.4, 0.6]
@@ -175,6 +174,7 @@ export function createLeaseKeeper({
   }
 
   function noteGrant(granted: number): void {
+    // If a response granted less, renewals would follow each other without a pause.
     grantedMs = Math.max(MIN_TTL_MS, granted)
     registeredAt ??= clock.now()
     // A response from before another instance took the lease is out of date.

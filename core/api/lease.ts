@@ -19,6 +19,7 @@ import {
   liveClaimants,
   noticeFor,
 } from '../health/claimants.ts'
+import { MIN_TTL_MS } from './limits.ts'
 
 /** What a node sends when it registers or renews its lease. */
 export interface Claim {
@@ -103,9 +104,6 @@ export interface LeaseChange {
 
 /** Whether the list of registered nodes is complete. */
 export type RegistryOutcome = { outcome: 'complete'; reason?: string } | { outcome: 'partial'; reason: string }
-
-/** The shortest lease. A request and a pause of the runtime can together outlast a TTL below one second. */
-export const MIN_TTL_MS = 1_000
 
 /** Creates the clock of a new store. */
 export function startClock(now: number): RegistryClock {

@@ -21,12 +21,7 @@ export const memberSchema = z.object({
   meta: z.optional(z.record(short, z.string().check(z.maxLength(1024)))),
 })
 
-/**
- * The size limit of a registration without its report. Enough for an id, an address and some labels, and a client can
- * still read a list of 10,000.
- */
-export const MAX_REGISTRATION_BYTES = 4_096
-// The other fields of a registration take up to 1 KB.
+// The other fields take up to 1 KB of `MAX_REGISTRATION_BYTES`.
 const MAX_META_CHARACTERS = 3_000
 
 /** The schema of the metadata that a node registers about itself. */

@@ -1,15 +1,13 @@
 // The limits that the OpenAPI document states in words, from the constants that enforce them. JSON Schema has no
 // keyword for a size in bytes or a rate. A value that the function truncates or clamps gets no keyword either, because
 // a generated client or a gateway would then refuse a request that the function accepts.
-import { MIN_TTL_MS } from '../../core/api/lease.ts'
+import { MAX_REGISTRATION_BYTES, MAX_WAIT_MS, MIN_TTL_MS } from '../../core/api/limits.ts'
 import { MAX_WORKERS } from '../../core/api/workers.ts'
 import { MAX_DETAILED_MEMBERS } from '../../core/health/health.ts'
 import { MAX_DISCONNECT_REASONS, MAX_MISSING, MAX_TEXT_LENGTH } from '../../core/health/report.ts'
-import { MAX_REGISTRATION_BYTES } from '../../core/model/member-schema.ts'
 import { LARGE_BYTES, MAX_BODY_BYTES } from '../http/json-body.ts'
 import { CALLER, MAX_WAITING, MAX_WAITING_BYTES, UNAUTHENTICATED } from '../http/rate-limit.ts'
 import { MAX_REGISTERED_BYTES } from '../registry/quota.ts'
-import { MAX_WAIT_MS } from './registry-app.ts'
 
 /** Each limit as a paragraph, which also says what happens beyond it. */
 export const LIMITS = {

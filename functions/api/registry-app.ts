@@ -1,5 +1,6 @@
 // The optional half of the HTTP API: registration, long polling, and forwarding to the instance that owns a topology (a Durable Object).
 // `buildReadOnlyApp` replaces it with a stub.
+import { MAX_WAIT_MS } from '../../core/api/limits.ts'
 import type { TopologyConfig } from '../../core/config/config.ts'
 import { parseDuration } from '../../core/schema/duration.ts'
 import { RollcallError } from '../../core/common/error.ts'
@@ -40,8 +41,6 @@ interface RouteParts extends Omit<RegistryParts, 'registries' | 'context'> {
   inTopology: (verb: 'register', handle: TopologyHandler) => RouteHandler
 }
 
-/** The longest poll. Most proxies and load balancers close a request without a response after one minute. */
-export const MAX_WAIT_MS = 30_000
 // The owner's own deadline must pass first, because its response is more precise.
 const OWNER_DEADLINE_MS = DEADLINE_MS + 500
 

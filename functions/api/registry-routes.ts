@@ -1,7 +1,8 @@
 // `PUT` and `DELETE` on a member: a node registers, renews its lease and deregisters. A change goes to the store first and then straight into
 // the cache, so the response and all open long polls see it without another query.
 import * as z from 'zod/mini'
-import { MAX_REGISTRATION_BYTES, memberSchema } from '../../core/model/member-schema.ts'
+import { MAX_REGISTRATION_BYTES } from '../../core/api/limits.ts'
+import { memberSchema } from '../../core/model/member-schema.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import {
   type Authorized,

@@ -24,7 +24,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     {
       text: '4,096 bytes per registration, without its report',
       name: 'MAX_REGISTRATION_BYTES',
-      file: 'core/model/member-schema.ts',
+      file: 'core/api/limits.ts',
       test: 'test/functions/registry/registry.slow.test.ts',
     },
   ],
@@ -70,7 +70,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     {
       text: '30 s',
       name: 'MAX_WAIT_MS',
-      file: 'functions/api/registry-app.ts',
+      file: 'core/api/limits.ts',
       test: 'test/functions/cache/long-poll.test.ts',
     },
   ],
