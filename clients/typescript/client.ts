@@ -1,25 +1,22 @@
 // The client of the discovery function's HTTP API, for any runtime with `fetch`. It remembers the last member list and revalidates it with its ETag,
 // supports long polling, and retries transient failures with backoff. The agent's `function` source is built on it.
-import * as z from 'zod/mini'
+import type * as z from 'zod/mini'
 import type { Added } from '../../core/common/added.ts'
-import { excerpt, firstLine } from '../../core/common/excerpt.ts'
 import type { DuplicateNotice } from '../../core/health/claimants.ts'
 import type { HealthReport } from '../../core/health/report.ts'
-import { type Member, mergeMembers } from '../../core/model/member.ts'
+import type { Member } from '../../core/model/member.ts'
 import { MAX_REGISTRATION_BYTES, MAX_WAIT_MS } from '../../core/api/limits.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { newestIncarnations } from '../../core/sources/newest-incarnation.ts'
 import {
   type HealthDocument,
   healthDocumentSchema,
-  listedMemberSchema,
   type MembersDocument,
-  membersDocumentSchema,
   planDocumentSchema,
   registeredDocumentSchema,
 } from '../../core/api/documents.ts'
 import type { HttpResponse } from '../../runtime/http/request.ts'
-import { type CallerOptions, createCaller, notADocument, parsed, type RequestOptions, topologyUrl } from './caller.ts'
+import { type CallerOptions, createCaller, parsed, type RequestOptions, topologyUrl } from './caller.ts'
+import { parseDocument } from './members-document.ts'
 
 export type { HealthDocument, HealthReport, RequestOptions }
 
@@ -252,22 +249,4 @@ function queryTimeRange(
 
 function supportsLongPolling({ headers }: HttpResponse): boolean {
   return headers.get('rollcall-wait') !== 'no'
-}
-
-// Each member is parsed alone. If a later version writes one of them in another way, the others can still be read.
-const documentSchema = z.extend(membersDocumentSchema, { members: z.array(z.unknown()) })
-
-// `readEntries` would drop `since` and `ends`, and its advice for those who write a list would add 1 kB to the compressed client.
-function parseDocument(response: HttpResponse) {
-  const { members: entries, ...document } = parsed(response, documentSchema)
-  const results = entries.map((entry) => listedMemberSchema.safeParse(entry))
-  const members = mergeMembers([newestIncarnations(results.flatMap(({ data }) => (data as Member | undefined) ?? []))])
-  const first = results.findIndex(({ success }) => !success)
-  if (first === -1) return { ...document, members }
-  if (members.length === 0) throw notADocument(response, 'members')
-  const count = results.filter(({ success }) => !success).length
-  const { node = entries[first] } = (entries[first] ?? {}) as { node?: unknown }
-  const field = firstLine(results[first]?.error?.issues[0]?.path.join('.') || 'form')
-  const warning = `${count} of ${entries.length} entries are not valid members, starting with entry ${first + 1}, ${excerpt(node)}: this version of rollcall cannot read its ${field}`
-  return { ...document, members, warning, flaw: warning }
 }
