@@ -29,6 +29,8 @@ export interface TrackedPeer {
   readonly json: string
   /** Every registered peer has one. */
   readonly id: string | undefined
+  /** When a response first listed it with this id. */
+  readonly listedAt: number
   readonly misses: number
   /** When a response last listed it, or counted as a miss. */
   readonly checkedAt: number
@@ -37,44 +39,61 @@ export interface TrackedPeer {
 interface Circumstances {
   readonly self: string
   readonly now: number
-  /** Whether the peers may still be waiting to retry after an outage. */
-  readonly isRecovering: boolean
 }
+
+type PeerListing = Pick<Listing, 'members' | 'sources' | 'outcome' | 'ageMs' | 'hosts' | 'warning'>
 
 const MAX_MISSES = 2
 
-/** Returns the peers after a response, sorted by name. */
+/**
+ * Returns the peers after a response with the whole list, sorted by name. `isRecovering` says that the peers may still
+ * be waiting to retry after an outage.
+ */
 export function nextPeers(
   before: readonly TrackedPeer[],
-  listing: Listing,
-  { self, now, isRecovering }: Circumstances,
+  listing: PeerListing,
+  { isRecovering, ...circumstances }: Circumstances & { readonly isRecovering: boolean },
 ): TrackedPeer[] {
-  const known = new Map(before.map((each) => [each.peer.name, each]))
-  for (const { node: name, status, id, address, meta = {} } of listing.members) {
-    const earlier = known.get(name)
-    // A cached response may still have the leave notice of an earlier start.
-    if (status === 'leaving' && earlier?.id === id) known.delete(name)
-    if (status !== 'up' || address === undefined || name === self) continue
-    const listed = { name, address, meta }
-    const json = JSON.stringify(listed)
-    const peer = earlier?.json === json ? earlier.peer : listed
-    known.set(name, { peer, json, id, misses: 0, checkedAt: now })
-  }
-  // The failure of another source must keep no dead peer. A function before 0.6.0 does not mark a renamed registry.
-  const registry = listing.sources.find(({ source, kind = source }) => kind === 'registry') ?? listing
+  const { now } = circumstances
 
   function countMiss(tracked: TrackedPeer): TrackedPeer {
-    const { outcome, ageMs } = tracked.id === undefined ? listing : registry
     // This is false for a peer that has just been listed, and for a cached lookup that has already counted.
-    const isNewLookup = ageMs < Math.abs(now - tracked.checkedAt)
-    const isMiss = isNewLookup && outcome === 'complete' && listing.warning === undefined && !isRecovering
+    const isMissing = hasLookupWithin(listing, tracked, Math.abs(now - tracked.checkedAt))
+    const isMiss = isMissing && listing.warning === undefined && !isRecovering
     return isMiss ? { ...tracked, misses: tracked.misses + 1, checkedAt: now } : tracked
   }
 
-  return Array.from(known.values(), countMiss)
+  return withListed(before, listing, circumstances)
+    .map(countMiss)
     .filter(({ misses }) => misses < MAX_MISSES)
+}
+
+/** Adds the members that are up, and removes those with a leave notice. A peer that is merely missing stays. */
+function withListed(before: readonly TrackedPeer[], listing: PeerListing, { self, now }: Circumstances): TrackedPeer[] {
+  const known = new Map(before.map((each) => [each.peer.name, each]))
+  for (const { node: name, status, id, address, meta = {} } of listing.members) {
+    const earlier = known.get(name)
+    const isSameStart = earlier !== undefined && earlier.id === id
+    // A notice with another id is from a later start, unless a cache still has that of an earlier one.
+    const applies = earlier && (isSameStart || hasLookupWithin(listing, earlier, Math.abs(now - earlier.listedAt)))
+    if (status === 'leaving' && applies) known.delete(name)
+    if (status !== 'up' || address === undefined || name === self) continue
+    const json = JSON.stringify({ name, address, meta })
+    // A copy, because the next response may have only the changes to this listing.
+    const peer = earlier?.json === json ? earlier.peer : (JSON.parse(json) as Peer)
+    known.set(name, { peer, json, id, listedAt: isSameStart ? earlier.listedAt : now, misses: 0, checkedAt: now })
+  }
+  return [...known.values()]
     .filter(({ peer }) => hostOutside({ node: peer.name, address: peer.address }, listing.hosts) === undefined)
     .sort((a, b) => (a.peer.name < b.peer.name ? -1 : 1))
+}
+
+/** Whether the sources that decide for a peer have made a complete lookup within the last `ms`. */
+function hasLookupWithin(listing: PeerListing, { id }: TrackedPeer, ms: number): boolean {
+  // The failure of another source must keep no dead peer. A function before 0.6.0 does not mark a renamed registry.
+  const registry = listing.sources.find(({ source, kind = source }) => kind === 'registry') ?? listing
+  const { outcome, ageMs } = id === undefined ? listing : registry
+  return outcome === 'complete' && ageMs < ms
 }
 
 /** The peers of one list that the other does not have. */

@@ -150,6 +150,16 @@ describe('the peers of a service', () => {
     assert.deepEqual([first.ports(), first.log.lines, leaving.log.lines], [[], [], []])
   })
 
+  it('show a leave that follows a restart between two renewals', async (t) => {
+    const world = openServices(t)
+    const [first, old] = await world.startAll(1, 2)
+    old.isCutOff = true
+    const restarted = await world.start(2)
+    await restarted.cluster.leave()
+    await world.clock.advance(RENEWAL_MS)
+    assert.deepEqual(first.removed, [2])
+  })
+
   it('cost at most 6 renewals a minute, and no other request', async (t) => {
     const world = openServices(t, { random: () => 0 })
     const service = await world.start(1)
@@ -195,6 +205,10 @@ describe('the peers of a service', () => {
   const edits = {
     'is older than they are': (list) => ({ members: [], sources: [{ ...list.sources[0], ageMs: 120_000 }] }),
     'cannot be read whole': ({ members }) => ({ members: [members[0], { node: 2 }] }),
+    'is older than they are, and has the leave notice of an earlier start': ({ members, sources }) => ({
+      members: [{ ...members[1], status: 'leaving', id: 'earlier' }],
+      sources: [{ ...sources[0], ageMs: 120_000 }],
+    }),
     'is partial, and has the leave notice of an earlier start': ({ members, sources }) => ({
       members: [{ ...members[1], status: 'leaving', id: 'earlier' }],
       sources: [{ ...sources[0], outcome: 'partial' }],
