@@ -15,7 +15,7 @@ import {
   registeredDocumentSchema,
 } from '../../core/api/documents.ts'
 import type { HttpResponse } from '../../runtime/http/request.ts'
-import { type CallerOptions, createCaller, parsed, type RequestOptions, topologyUrl } from './caller.ts'
+import { type CallerOptions, createCaller, notADocument, parsed, type RequestOptions, topologyUrl } from './caller.ts'
 import { parseDocument } from './members-document.ts'
 
 export type { HealthDocument, HealthReport, RequestOptions }
@@ -45,6 +45,11 @@ export interface RegisterOptions extends RequestOptions {
    * @default false
    */
   readonly members?: boolean | undefined
+  /**
+   * An earlier listing, unmodified. The function may then send only what has changed. The result has the whole list.
+   * @default the function sends the whole list
+   */
+  readonly since?: Listing | undefined
 }
 
 /** When the sources behind a response were queried, by the caller's clock. It is a range, because the time on the network is unknown. */
@@ -152,8 +157,8 @@ export function createClient(options: ClientOptions): Client {
   const membersPath = `${base}/members`
   let known: CachedListing | undefined
 
-  function read(response: HttpResponse, heldMs = 0): Listing {
-    const document = parseDocument(response)
+  function read(response: HttpResponse, heldMs = 0, earlier?: readonly Member[]): Listing {
+    const document = parseDocument(response, earlier)
     const listing = {
       ...document,
       asked: queryTimeRange(response, { ageMs: document.ageMs, heldMs }),
@@ -192,14 +197,21 @@ export function createClient(options: ClientOptions): Client {
       return parsed(response, planDocumentSchema)
     },
 
-    async register({ node, ...registration }, { members: wanted = false, ...rest } = {}) {
+    async register({ node, ...registration }, { members: wanted = false, since: given, ...rest } = {}) {
       const path = `${membersPath}/${encodeURIComponent(node)}`
       const headers = wanted ? { Prefer: 'return=representation' } : {}
-      const response = await call({ method: 'PUT', path, headers, body: registrationBody(registration) }, rest)
-      const { ttlMs, revision, duplicate } = parsed(response, registeredDocumentSchema)
+      // A listing with a warning lacks an entry of its revision.
+      const base = given?.warning === undefined ? given : undefined
+      const query = base ? `?since=${encodeURIComponent(base.revision)}` : ''
+      const response = await call({ method: 'PUT', path, query, headers, body: registrationBody(registration) }, rest)
+      const { since, gone, ...registered } = parsed(response, registeredDocumentSchema)
       // An older function ignores the preference.
-      const hasMembers = wanted && response.headers.get('preference-applied') === 'return=representation'
-      return { ttlMs, revision, ...(duplicate && { duplicate }), ...(hasMembers && { listing: read(response) }) }
+      if (!wanted || response.headers.get('preference-applied') !== 'return=representation') return registered
+      if (since === undefined) return { ...registered, listing: read(response) }
+      if (since !== base?.revision) throw notADocument(response, 'since')
+      const unlisted = new Set(gone)
+      const earlier = base.members.filter((member) => !unlisted.has(member.node))
+      return { ...registered, listing: read(response, 0, earlier) }
     },
 
     async leave({ node, id }, rest = {}) {

@@ -1,6 +1,6 @@
 // `join` keeps a JavaScript service registered, and its list of peers current. The lease keeper (lease.ts) decides when
-// to renew. Each renewal returns the members, so there is no other request and no long poll. peer-list.ts decides what
-// a response means for the list.
+// to renew. Each renewal returns what has changed, so there is no other request and no long poll. peer-list.ts decides
+// what a response means for the list.
 import type { Added } from '../../core/common/added.ts'
 import { AnyCodeError, describeError, RollcallError } from '../../core/common/error.ts'
 import { printable } from '../../core/common/excerpt.ts'
@@ -93,6 +93,7 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
   // A handler may use the result of `join`, so it waits until the caller has that.
   const returned = started.then(() => foreground.sleep(1, running.signal))
   let tracked: TrackedPeer[] = []
+  let last: Listing | undefined
   let warnings: string[] = []
   // The Retry-After of the last request, or 0, if that request has failed.
   let retryAfterMs: number | undefined
@@ -108,7 +109,7 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
 
   async function register(own: Omit<Registration, 'status'>, { signal }: RequestOptions): Promise<Registered> {
     try {
-      const registered = await client.register({ ...own, ...traits }, { signal, members: true })
+      const registered = await client.register({ ...own, ...traits }, { signal, members: true, since: last })
       // The list is absent if a proxy has dropped the Prefer header, or if the token may not read it.
       receive(registered.listing ?? (await client.members({ signal })))
       return registered
@@ -123,6 +124,7 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
 
   function receive(listing: Listing): void {
     const now = clock.now()
+    last = listing
     // The peers may have got the same Retry-After just before the outage ended.
     if (retryAfterMs !== undefined) recoversAt = now + retryAfterMs
     retryAfterMs = undefined

@@ -10,12 +10,17 @@ import { notADocument, parsed } from './caller.ts'
 // Each member is parsed alone. If a later version writes one of them in another way, the others can still be read.
 const documentSchema = z.extend(membersDocumentSchema, { members: z.array(z.unknown()) })
 
-/** Returns the document, with a `warning` if an entry cannot be read. Throws `bad_answer`. */
-export function parseDocument(response: HttpResponse) {
+/**
+ * Returns the document, with a `warning` if an entry cannot be read. If it has only changes, `earlier` has the members
+ * that they apply to. Throws `bad_answer`.
+ */
+export function parseDocument(response: HttpResponse, earlier: readonly Member[] = []) {
   const { members: entries, ...document } = parsed(response, documentSchema)
   // `readEntries` would drop `since` and `ends`, and its advice would add 1 kB to the compressed client.
   const results = entries.map((entry) => listedMemberSchema.safeParse(entry))
-  const members = mergeMembers([newestIncarnations(results.flatMap(({ data }) => (data as Member | undefined) ?? []))])
+  const listed = newestIncarnations(results.flatMap(({ data }) => (data as Member | undefined) ?? []))
+  const names = new Set(listed.map(({ node }) => node))
+  const members = mergeMembers([listed, earlier.filter(({ node }) => !names.has(node))])
   const first = results.findIndex(({ success }) => !success)
   if (first === -1) return { ...document, members }
   if (members.length === 0) throw notADocument(response, 'members')

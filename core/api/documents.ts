@@ -55,6 +55,10 @@ export const registeredDocumentSchema = z.object({
   /** The lease TTL in ms. Renew the lease every third of that time. */
   ttlMs: z.number(),
   revision: z.string(),
+  /** Set if `members` has only the entries that have changed since this revision, which the request has named. */
+  since: z.optional(z.string()),
+  /** With `since`: the names that are no longer listed. */
+  gone: z.optional(z.array(z.string())),
   /** Set if another running node has this name. core/health/claimants.ts describes its fields. */
   duplicate: z.optional(z.object({ lasting: z.boolean(), pauseMs: z.number() })),
 })

@@ -86,6 +86,7 @@ export function openapiDocument(): object {
             NODE,
             PREFER,
             query('revision', 'With true, a plain-text response has the revision line, in place of long polling.', {}),
+            SINCE,
           ],
           requestBody: { required: true, ...json(LIMITS.registrationBody, 'Registration') },
           responses: {
@@ -263,6 +264,11 @@ const PREFER = header(
   'Prefer',
   'With return=representation the response also includes the members document, in the same object, if the token has the read scope.',
 )
+const SINCE = query(
+  'since',
+  'The revision of an earlier list. If this instance knows it, the members document repeats it in since, has only the changed entries in members, and has the names that are no longer listed in gone. Otherwise it has the whole list.',
+  {},
+)
 const REVISION = {
   description:
     'The revision of the members that the plan is based on. GET members?wait=25s with If-None-Match: W/"<revision>" misses no later change.',
@@ -305,7 +311,7 @@ function registered(description: string): object {
     description,
     headers: {
       ...AGES,
-      ETag: { ...ETag, description: 'The ETag of the member list, with return=representation.' },
+      ETag: { ...ETag, description: 'The ETag of the member list, if the response has the whole list.' },
       'Content-Location': { description: 'The path of the member list.', schema: { type: 'string' } },
       'Preference-Applied': { schema: { const: 'return=representation' } },
     },

@@ -19,6 +19,7 @@ import type { DisconnectCounters } from '../health/disconnect-counter.ts'
 import { readReport } from '../health/reports.ts'
 import { MAX_BODY_BYTES, readJsonBody } from '../http/json-body.ts'
 import { waitAtMost } from '../../runtime/with-timeout.ts'
+import { createChangeLog, withFields } from '../cache/change-log.ts'
 import { DEADLINE_MS, type WaitingRequest } from '../cache/deadline.ts'
 import { planRevisionOf } from '../cache/plan-revision.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
@@ -75,6 +76,7 @@ const BODY = {
 export function createRegistryRoutes(parts: RegistryParts) {
   const { registries, refreshed, current, enqueue, counters } = parts
   const { now, log } = parts.context
+  const changeLogs = new Map([...registries.keys()].map((topology) => [topology, createChangeLog()]))
 
   /** A write that outlasts the deadline continues, and still reaches the cache or the log. */
   async function awaitWrite(cache: TopologyCache, source: string, write: Promise<RegisteredNode>): Promise<Grant> {
@@ -116,19 +118,21 @@ export function createRegistryRoutes(parts: RegistryParts) {
     if (isText && c.req.query('revision') !== 'true') return ok(lineOf('ttl', String(ttlMs)), { ...UNCACHED, ...PLAIN })
     await refreshed(c, cache, { spentMs: Math.max(0, now() - startedAt) })
     if (isText) return leaseWithRevision(grant, cache)
-    const { snapshot, time, headers } = current(cache)
     // A server may ignore a preference (RFC 7240, section 2), and this one must not replace the `read` scope.
-    if (preferredReturn(c) !== 'representation' || !caller.verbs.includes('read')) {
-      return { status: 200, headers: UNCACHED, body: JSON.stringify({ ...grant, revision: snapshot.revision }) }
-    }
-    // The ETag belongs to the member list, which has another URL: RFC 9110, section 8.7. Clients of the first release use it for long polling.
+    if (preferredReturn(c) === 'representation' && caller.verbs.includes('read')) return withMembers(c, cache, grant)
+    return ok(JSON.stringify({ ...grant, revision: current(cache).snapshot.revision }), UNCACHED)
+  }
+
+  /** The grant with the members, or with only their changes if this instance knows the revision in `?since=`. */
+  function withMembers(c: RequestContext, cache: TopologyCache, grant: Grant): Reply {
+    const { snapshot, time, headers } = current(cache)
+    const applied = { ...UNCACHED, 'Preference-Applied': 'return=representation' }
+    const changes = changeLogs.get(cache.topology)?.render(snapshot, c.req.query('since'), time)
+    if (changes !== undefined) return ok(withFields(grant, changes), applied)
+    // The ETag belongs to the member list, which has another URL: RFC 9110, section 8.7. Clients of the first release
+    // use it for long polling.
     const location = new URL('.', c.req.url).pathname.slice(0, -1)
-    const representation = { 'Content-Location': location, 'Preference-Applied': 'return=representation' }
-    return {
-      status: 200,
-      headers: { ...headers, ...UNCACHED, ...representation },
-      body: `${JSON.stringify(grant).slice(0, -1)},${snapshot.render(time).slice(1)}`,
-    }
+    return ok(withFields(grant, snapshot.render(time)), { ...headers, ...applied, 'Content-Location': location })
   }
 
   return {

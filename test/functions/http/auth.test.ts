@@ -34,6 +34,13 @@ function codeOf(call: () => unknown): string | undefined {
 }
 
 describe('authentication', () => {
+  it('finds the same entry on a runtime without node:crypto', async (t) => {
+    const { mock } = t.mock.method(process, 'getBuiltinModule', () => undefined)
+    const authenticate = createAuthenticate([entry()])
+    mock.restore()
+    assert.equal((await authenticate(`Bearer ${TOKEN}`)).name, 'ci')
+  })
+
   it('finds the entry of a token by its hash, wherever it is in the list', async () => {
     const others = [entry({ name: 'x', sha256: '0'.repeat(64) }), entry({ name: 'y', sha256: 'f'.repeat(64) })]
     for (const list of [
