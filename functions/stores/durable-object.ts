@@ -1,6 +1,15 @@
 // The lease store for SQLite storage with a single writer: a Durable Object, or a local file (sqlite.ts). It serves reads from memory, and
 // commits all changes of one event-loop turn in one transaction. A registration is acknowledged only after its commit.
-import { isClockDue, isDeletable, type Lease, type RegistryClock, startClock } from '../../core/api/lease.ts'
+// While it is busy, a plain renewal writes no row: see long-rows.ts.
+import {
+  isClockDue,
+  isDeletable,
+  type Lease,
+  type RegistryClock,
+  remainingMs,
+  startClock,
+} from '../../core/api/lease.ts'
+import { isPlainRenewal, leaseOf, longRowOf, renewedAt, type Row, type StoredClock } from './long-rows.ts'
 import type { OpenStore } from './store.ts'
 
 /**
@@ -16,13 +25,6 @@ export interface ObjectStorage {
   setAlarm(time: number): Promise<void>
 }
 
-/** The value in the clock's row. */
-interface StoredClock {
-  readonly clock: RegistryClock
-  /** The alarm needs it, because it runs without a request and so without the topology's config. */
-  readonly ttlMs: number
-}
-
 // This key cannot be a node's name, because it has no @.
 const CLOCK = '#clock'
 const TABLE = 'leases'
@@ -34,76 +36,115 @@ const UPSERT = ' (node, value) VALUES (?, ?) ON CONFLICT (node) DO UPDATE SET va
  * have made their changes.
  */
 export function createObjectStore(storage: ObjectStorage, table = TABLE, endOfTurn = nextTimer): OpenStore {
-  return async ({ options: { ttl: ttlMs }, context: { now } }) => {
-    prepare(storage, table)
-    const leases = new Map(readLeases(storage, table).map((lease) => [lease.member.node, lease]))
-    let stored = readClock(storage, table)?.clock
-    let clock = stored ? withLastWrite({ clock: stored, ttlMs }, [...leases.values()]) : startClock(now())
+  return async ({ topology, options: { ttl: ttlMs }, context: { now, log } }) => {
+    const openedAt = now()
+    const found = restore(storage, table)
+    const leases = new Map(found?.leases.map((lease) => [lease.member.node, lease]))
+    let stored = found?.stored.clock
+    let clock = found?.clock ?? startClock(openedAt)
     const upsert = `INSERT INTO ${table}${UPSERT}`
     let alarmAt = -Infinity
-    // A node that registers gets its response when its lease is stored, and may be listed a moment before. A row without a value is deleted.
-    const unwritten = new Map<string, object | undefined>()
+    // A node that registers gets its response when its lease is stored, and may be listed a moment before. A key
+    // without a value is deleted. Long rows are replaced, so that the next restart does not lengthen them again.
+    const unwritten = new Map<string, Row | undefined>(found?.lengthened.map((node) => [node, leases.get(node)]))
+    // When each long row expires.
+    const longRows = new Map<string, number>()
     let writing: Promise<void> | undefined
 
     /** Stores all changes that arrive in this turn of the event loop in one transaction, which costs little more than one of them. */
     async function write(): Promise<void> {
       await endOfTurn()
       writing = undefined
-      const written = [...unwritten.keys()].flatMap((node) => leases.get(node) ?? [])
-      const implied = stored && withLastWrite({ clock: stored, ttlMs }, written)
-      if (isClockDue(implied, clock, ttlMs)) {
-        unwritten.set(CLOCK, { clock, ttlMs } satisfies StoredClock)
-        stored = clock
-      }
+      const rows = [...unwritten.values()].filter((row) => row !== undefined)
+      const implied = stored && withLastWrite({ clock: stored, ttlMs }, rows)
+      const isDue = isClockDue(implied, clock, ttlMs)
       storage.transactionSync(() => {
-        for (const [node, value] of unwritten) {
-          if (value) storage.sql.exec(upsert, node, JSON.stringify(value))
+        if (isDue) storage.sql.exec(upsert, CLOCK, JSON.stringify({ clock, ttlMs } satisfies StoredClock))
+        for (const [node, row] of unwritten) {
+          if (row) storage.sql.exec(upsert, node, JSON.stringify(row))
           else remove(storage, table, node)
         }
       })
-      // After an error they are still here, and the next change stores them too.
+      // After an error they are still due, and the next change stores them too.
+      if (isDue) stored = clock
       unwritten.clear()
       if (alarmAt <= now()) alarmAt = await scheduleAlarm(storage, now() + sweepMs(ttlMs))
+    }
+
+    function queueRow(lease: Lease, before: Lease | undefined): void {
+      const { node } = lease.member
+      // An object that sleeps between renewals never gets this old, and would restore its long rows each time.
+      const isBusy = now() - openedAt >= ttlMs
+      if (!isBusy || !isPlainRenewal(before, lease)) {
+        longRows.delete(node)
+        unwritten.set(node, lease)
+      } else if ((longRows.get(node) ?? -Infinity) < lease.expiresAt) {
+        const row = longRowOf(lease)
+        longRows.set(node, row.expiresAt)
+        unwritten.set(node, row)
+      }
     }
 
     return {
       async read() {
         const at = { clock, now: now(), ttlMs }
         const all = [...leases.values()]
+        // A restart would bring these back.
+        const outlived = all.filter((lease) => longRows.has(lease.member.node) && remainingMs(lease, at) <= 0)
+        for (const lease of outlived) queueRow(lease, undefined)
         for (const [node, lease] of leases) {
           if (!isDeletable(lease, at)) continue
           leases.delete(node)
           unwritten.set(node, undefined)
         }
-        return { clock, leases: all }
+        if (outlived.length > 0) {
+          await (writing ??= write()).catch((err: unknown) => log.error({ topology, err }, 'registry write failed'))
+        }
+        return { clock: at.clock, leases: all }
       },
 
       async change(node, decide) {
-        const change = decide(leases.get(node), clock)
+        const before = leases.get(node)
+        const change = decide(before, clock)
         if (change.write !== undefined) {
-          const { lease } = change.write
-          leases.set(node, lease)
-          unwritten.set(node, lease)
+          leases.set(node, change.write.lease)
           clock = change.write.clock
+          queueRow(change.write.lease, before)
         }
         // A renewal that changes nothing has nothing to write, but the lease that it renews may not be stored yet.
-        if (unwritten.has(node)) await (writing ??= write())
+        const needsClock = longRows.has(node) && isClockDue(stored, clock, ttlMs)
+        if (unwritten.has(node) || needsClock) await (writing ??= write())
         return change
       },
     }
   }
 }
 
+/** Reads a table, which it creates if needed. Undefined if nothing was stored yet. */
+function restore(storage: ObjectStorage, table: string) {
+  prepare(storage, table)
+  const stored = readClock(storage, table)
+  if (stored === undefined) return undefined
+  const rows = readRows(storage, table)
+  const clock = withLastWrite(stored, rows)
+  return {
+    stored,
+    clock,
+    leases: rows.map((row) => leaseOf(row, { ...stored, clock })),
+    lengthened: rows.filter(({ grantedMs }) => grantedMs !== undefined).map(({ member }) => member.node),
+  }
+}
+
 /**
- * Advances a stored clock to the last renewal, by up to one TTL. The clock's own row is therefore written only once per
- * TTL. Cloudflare bills each row, and a small cluster would write it with nearly every renewal.
+ * Advances a stored clock to the last renewal that has a row, by up to one TTL. While each renewal has one, the clock's
+ * own row is therefore written only once per TTL. Cloudflare bills each row.
  */
 function withLastWrite({ clock, ttlMs }: StoredClock, leases: readonly Lease[]): RegistryClock {
   const lastWriteAt = leases
     .filter(({ left, extendedMs }) => !left && extendedMs === clock.extendedMs)
-    .map((lease) => lease.expiresAt - lease.ttlMs)
-    .filter((renewedAt) => renewedAt <= clock.lastWriteAt + ttlMs)
-    .reduce((latest, renewedAt) => Math.max(latest, renewedAt), clock.lastWriteAt)
+    .map(renewedAt)
+    .filter((at) => at <= clock.lastWriteAt + ttlMs)
+    .reduce((latest, at) => Math.max(latest, at), clock.lastWriteAt)
   return { ...clock, lastWriteAt }
 }
 
@@ -113,12 +154,10 @@ function nextTimer(): Promise<void> {
 
 /** Deletes and returns expired leases, and sets the next alarm if any lease is left. The object's alarm calls it. */
 export async function sweep(storage: ObjectStorage, now: number): Promise<Lease[]> {
-  prepare(storage, TABLE)
-  const stored = readClock(storage, TABLE)
-  if (stored === undefined) return []
+  const found = restore(storage, TABLE)
+  if (found === undefined) return []
+  const { stored, clock, leases } = found
   const { ttlMs } = stored
-  const leases = readLeases(storage, TABLE)
-  const clock = withLastWrite(stored, leases)
   const forgotten = leases.filter((lease) => isDeletable(lease, { clock, ttlMs, now }))
   for (const { member } of forgotten) remove(storage, TABLE, member.node)
   if (forgotten.length < leases.length) await scheduleAlarm(storage, now + sweepMs(ttlMs))
@@ -153,7 +192,7 @@ function readClock(storage: ObjectStorage, table: string): StoredClock | undefin
   return row && (JSON.parse(row['value'] as string) as StoredClock)
 }
 
-function readLeases(storage: ObjectStorage, table: string): Lease[] {
+function readRows(storage: ObjectStorage, table: string): Row[] {
   const rows = storage.sql.exec(`SELECT value FROM ${table} WHERE node <> ?`, CLOCK).toArray()
-  return rows.map(({ value }) => JSON.parse(value as string) as Lease)
+  return rows.map(({ value }) => JSON.parse(value as string) as Row)
 }

@@ -6,6 +6,7 @@ import { claim, listLeases, startClock } from '../../core/api/lease.ts'
 import { claimWithWorkers } from '../../core/api/workers.ts'
 import { createRowReader as createCurrentReader } from '../../functions/stores/row.ts'
 import { openServices } from '../clients/typescript/services.ts'
+import { openBusyStore } from '../functions/stores/busy-store.ts'
 import { COMMITS, missingCommit, unpackReleased } from '../support/released-source.ts'
 import { createMemoryLog } from '../support/scripted.ts'
 
@@ -43,6 +44,20 @@ it('0.6.0 reads the lease of workers, and lets them renew and leave', NEEDS_0_6,
     const renewed = rules.claim(worker('a'), row, at).write.lease
     assert.equal(rules.release(worker('a'), renewed, at).write.lease.left, true)
   }
+})
+
+it('0.6.0 overwrites a long row at its first renewal, and so lets a dead node expire', NEEDS_0_6, async (t) => {
+  const root = join(dirname(await unpackReleased(t, COMMITS['0.6.0'])), '..')
+  const rules = await import(join(root, 'core/api/lease.ts'))
+  const { createObjectStore } = await import(join(root, 'functions/stores/durable-object.ts'))
+  const nodes = ['a@h', 'b@h', 'c@h', 'd@h']
+  const store = await openBusyStore()
+  await store.renewFor(120_000, nodes)
+  await store.restart({ createObjectStore, claim: rules.claim })
+  assert.deepEqual(await store.listed(), { outcome: 'complete', nodes })
+  await store.renewFor(10_000, nodes)
+  await store.renewFor(40_000, nodes.slice(1))
+  assert.deepEqual(await store.listed(), { outcome: 'complete', nodes: nodes.slice(1) })
 })
 
 it('the function of 0.6.0 treats workers as it did without their group', NEEDS_0_6, async (t) => {
