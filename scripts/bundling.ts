@@ -62,6 +62,8 @@ export const COMMAND_BUNDLE = {
   external: ['bowser', './getMachineId-*'],
   // yaml's Node.js build is CommonJS, which esbuild cannot tree-shake. Its browser build is an ES module.
   alias: { yaml: fileURLToPath(new URL('browser/index.js', import.meta.resolve('yaml/package.json'))) },
+  // ws would otherwise require two optional native modules.
+  define: { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' },
   plugins: [nodeModules, manifests, descriptions],
   metafile: true,
   logLevel: 'warning',

@@ -11,6 +11,7 @@ import type { TopologyCache } from '../cache/topology-cache.ts'
 import type { DisconnectCounters } from '../health/disconnect-counter.ts'
 import type { HealthMonitor } from '../health/monitor.ts'
 import type { Reply } from '../http/problem.ts'
+import type { Sockets } from '../live/sockets.ts'
 import type { createRegistry } from '../registry/registry.ts'
 import type { RegistryAppOptions } from './registry-app.ts'
 import type { FunctionStats, RequestCounts } from './stats.ts'
@@ -65,6 +66,8 @@ export interface HostOptions extends AppOptions {
   kept?: StatefulParts | undefined
   /** Opens what the app keeps on a host that restarts it between requests. @default none */
   openSaved?: ((log: Log) => SavedState) | undefined
+  /** The members' open WebSockets. @default none: this host has none */
+  sockets?: Sockets | undefined
   /** Gets the caches and their health, for a host that also needs them outside a request. @default none */
   onCaches?: ((caches: readonly TopologyCache[], health: HealthMonitor) => void) | undefined
 }

@@ -45,7 +45,7 @@ export interface Authorized {
 }
 
 /** The work of a route below a topology. */
-export type TopologyHandler = (c: RequestContext, authorized: Authorized) => Promise<Reply>
+export type TopologyHandler = (c: RequestContext, authorized: Authorized) => Promise<Reply | Response>
 
 /** Tells a caller that long polling is unavailable. Without this header, it would poll in a tight loop. */
 export const NO_WAIT_HEADERS = { 'Rollcall-Wait': 'no' }

@@ -9,10 +9,11 @@ import { corsHeaders, PREFLIGHT } from '../http/cors.ts'
 import { missingTokenHeader } from '../http/credentials.ts'
 import { withoutHttpcRetry } from '../http/httpc-client.ts'
 import { problemReply, type Reply } from '../http/problem.ts'
+import type { SocketBindings } from '../live/sockets.ts'
 import type { Compress } from '../cache/snapshot.ts'
 import { prefersText } from '../http/plain-text.ts'
 
-/** The reply of a route, or the response of the instance that owns the topology. */
+/** The reply of a route, or a response that the host has made. */
 type Outgoing = Reply | Response
 
 /** The work of one route. */
@@ -46,7 +47,7 @@ export function createMiddleware({ log, now, cors, compress, guard, onResponse }
     const shared = cors && corsHeaders(cors, c.req.header('origin'))
 
     function send(outgoing: Outgoing): Response {
-      // A Response is from the owner of the topology, which has logged it.
+      // A Response is from the owner of the topology or opens a socket, and is already logged.
       const response = outgoing instanceof Response ? outgoing : respond(outgoing)
       return withoutHttpcRetry(c.req.raw, response)
     }
@@ -54,7 +55,9 @@ export function createMiddleware({ log, now, cors, compress, guard, onResponse }
     function respond({ status, headers, body }: Reply): Response {
       const { token } = c
       const path = c.req.path.slice(0, 256)
-      log[levelOf(status)]({ id, method, path, status, ms: now() - startedAt, ...(token && { token }) }, 'request')
+      // On Workers, to store this line would cost more than a renewal over a socket does.
+      const level = status === 200 && (c.env as SocketBindings | undefined)?.isOverSocket ? 'debug' : levelOf(status)
+      log[level]({ id, method, path, status, ms: now() - startedAt, ...(token && { token }) }, 'request')
       onResponse(route ? `${method} ${route}` : 'other', status, c)
       const notice = status === 401 && missingTokenHeader(c.req)
       return new Response(body, {

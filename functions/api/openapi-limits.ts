@@ -7,6 +7,7 @@ import { MAX_DETAILED_MEMBERS } from '../../core/health/health.ts'
 import { MAX_DISCONNECT_REASONS, MAX_MISSING, MAX_TEXT_LENGTH } from '../../core/health/report.ts'
 import { LARGE_BYTES, MAX_BODY_BYTES } from '../http/json-body.ts'
 import { CALLER, MAX_WAITING, MAX_WAITING_BYTES, UNAUTHENTICATED } from '../http/rate-limit.ts'
+import { MAX_MESSAGE_BYTES, MAX_SOCKETS } from '../live/sockets.ts'
 import { MAX_REGISTERED_BYTES } from '../registry/quota.ts'
 
 /** Each limit as a paragraph, which also says what happens beyond it. */
@@ -35,6 +36,11 @@ export const LIMITS = {
     `or ${MAX_REGISTERED_BYTES} bytes for all registrations of the topology.`,
     'Up to half of those bytes are reserved for registrations with little or no meta.',
     `Processes with the same workerGroup share a lease, which remembers the newest ${MAX_WORKERS} of them.`,
+  ),
+  socket: paragraph(
+    `A topology may have ${MAX_SOCKETS} sockets at one instance, and a further one gets 429.`,
+    `The function closes a socket after a message of more than ${MAX_MESSAGE_BYTES} bytes, after a failed renewal,`,
+    'and if it has carried no renewal for one ttl. The limits of a PUT apply to each renewal.',
   ),
   report: paragraph(
     `A long one is truncated to ${MAX_MISSING} entries in missing, ${MAX_DISCONNECT_REASONS} entries in disconnects,`,

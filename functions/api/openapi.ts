@@ -104,21 +104,23 @@ export function openapiDocument(): object {
         delete: {
           operationId: 'leave',
           summary: 'Marks a node as leaving. It stays listed with that status for up to twice the lease duration.',
-          parameters: [
-            TOPOLOGY,
-            NODE,
-            PREFER,
-            {
-              name: 'id',
-              in: 'query',
-              required: true,
-              description: 'The id of the registration.',
-              schema: { type: 'string', pattern: '^[!-~]{1,255}$' },
-            },
-          ],
+          parameters: [TOPOLOGY, NODE, PREFER, ID],
           responses: {
             200: registered('The node is leaving, or was not registered.'),
             ...problems('bad_query', ...REGISTRY_DENIALS, 'replaced'),
+          },
+        },
+      },
+      '/v1/topologies/{topology}/members/{node}/live': {
+        get: {
+          operationId: 'openSocket',
+          summary:
+            'Opens a WebSocket for the renewals of a member, and for pushed changes. Needs the read and register scopes, and Prefer: return=representation. Only on Node and Workers.',
+          description: `${SOCKET_MESSAGES} ${LIMITS.socket}`,
+          parameters: [TOPOLOGY, NODE, PREFER, ID, SINCE],
+          responses: {
+            101: { description: 'The socket is open. That it opens or closes changes no lease.' },
+            ...problems('bad_query', ...REGISTRY_DENIALS, 'not_found'),
           },
         },
       },
@@ -264,6 +266,13 @@ const PREFER = header(
   'Prefer',
   'With return=representation the response also includes the members document, in the same object, if the token has the read scope.',
 )
+const ID = {
+  name: 'id',
+  in: 'query',
+  required: true,
+  description: 'The id of the registration.',
+  schema: { type: 'string', pattern: '^[!-~]{1,255}$' },
+}
 const SINCE = query(
   'since',
   'The revision of an earlier list. If this instance knows it, the members document repeats it in since, has only the changed entries in members, and has the names that are no longer listed in gone. Otherwise it has the whole list.',
@@ -278,6 +287,8 @@ const MEMBER_LINES =
   'First "outcome complete", "outcome partial" or "outcome failed", then "skipped COUNT" if names with shell syntax were skipped, then "member NODE STATUS [ID]" for each other member.'
 const PLAN_LINES =
   '"formed yes" or "formed no"; "source ID OUTCOME [CODE]"; "skipped COUNT": entries that are outside hosts, or whose name the caller cannot use (an Erlang node gets only Erlang node names, any other caller only names without shell syntax); "outside [HOST]": hosts does not allow this host of the caller, so no node dials it and minPeers is at least 1; "wildcard PATTERN": an entry for hosts that would allow that host, if its domain is private or it has no dot; "connect NODE REASON [HOST:PORT]"; "disconnect NODE REASON"; "leave", which overrides both; "peers [NODE...]": all members that the caller should be connected to, whether or not it is, for use while it gets no plan; "policy MINPEERS RECONNECT": minPeers or "-" if it is unset, then "yes" or "no" for reconnect; "lag MS": how long a deploy can explain that a listed node is away; "delisted NODE...": those of the peers and the caller that the sources do not list, if all are complete; "dropped NODE...": unlisted peers that have gone, unless a dial finds them running; "left NODE...": known members that are listed as leaving or have sent a leave notice; "revision REVISION": a hash of the responses of the sources and the rules of the topology, to compare with that of a renewal; "rest MS BACKOFF [NODE...]": a caller that redials these nodes at least every BACKOFF ms needs no plan for MS, unless the revision or a connection to a member changes; "recheck MS": request the next plan after that time, or when something changes; finally "state JSON". If the last line has no line break, the response is truncated: ignore it.'
+const SOCKET_MESSAGES =
+  'A message is a line of JSON and a body. The function sends {ticket} with the changes since the given revision, and then {} with each further change, both as a members document. The member renews with {ticket, query, headers} and the body of its PUT, and gets {ticket, status, headers} with the response. It confirms a change that has a leaving member, or has removed a peer, with {revision}.'
 const WAIT = {
   description: 'no: long polling is unavailable, so the host responds at once.',
   schema: { const: 'no' },
@@ -314,6 +325,7 @@ function registered(description: string): object {
       ETag: { ...ETag, description: 'The ETag of the member list, if the response has the whole list.' },
       'Content-Location': { description: 'The path of the member list.', schema: { type: 'string' } },
       'Preference-Applied': { schema: { const: 'return=representation' } },
+      'Rollcall-Live': { description: 'The member may open a WebSocket.', schema: { const: 'yes' } },
     },
     content: {
       'application/json': { schema: either },

@@ -12,6 +12,9 @@ import { DEADLINE_MS } from '../cache/deadline.ts'
 import type { SavedState } from '../cache/saved-state.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import { problem } from '../http/problem.ts'
+import { createChangeLog } from '../cache/change-log.ts'
+import type { Sockets } from '../live/sockets.ts'
+import { createLiveRoute } from './live-route.ts'
 import { createRegistryRoutes, type RegistryParts } from './registry-routes.ts'
 import { createRegistry, type Registry, type RegistryContext } from '../registry/registry.ts'
 import type { Stores } from '../stores/store.ts'
@@ -32,11 +35,11 @@ export interface RegistryApp {
   waitingFor(cache: TopologyCache): number
   /** Forwards the request to the topology's owner. Returns undefined if this app serves the topology itself. */
   forward(c: RequestContext, topology: string): Promise<Response> | undefined
-  /** Adds the routes with which nodes register and leave. */
+  /** Adds the routes with which nodes register, open a socket and leave. */
   addRoutes(parts: RouteParts): void
 }
 
-interface RouteParts extends Omit<RegistryParts, 'registries' | 'context'> {
+interface RouteParts extends Omit<RegistryParts, 'registries' | 'changeLogs' | 'context' | 'sockets'> {
   addRoute: (method: string, path: string, handle: RouteHandler) => void
   inTopology: (verb: 'register', handle: TopologyHandler) => RouteHandler
 }
@@ -57,14 +60,18 @@ export interface RegistryAppOptions {
   ownerOf?: ((topology: string, config: TopologyConfig) => Owner | undefined) | undefined
 }
 
+/** What only rollcall's own hosts provide. */
+interface HostParts {
+  readonly registryOf?: typeof createRegistry | undefined
+  readonly saved?: SavedState | undefined
+  readonly sockets?: Sockets | undefined
+}
+
 /** Creates the part of an app for registries, owners and long polling. */
 export function createRegistryApp(
   { stores = {}, longPoll, ownerOf }: RegistryAppOptions,
   context: RegistryContext['context'],
-  {
-    registryOf = createRegistry,
-    saved,
-  }: { registryOf?: typeof createRegistry | undefined; saved?: SavedState | undefined } = {},
+  { registryOf = createRegistry, saved, sockets }: HostParts = {},
 ): RegistryApp {
   const registries = new Map<string, Registry>()
   const owners = new Map<string, Owner>()
@@ -111,8 +118,11 @@ export function createRegistryApp(
       return owner && askOwner(c, owner).catch(refuseUnreachable)
     },
 
-    addRoutes({ addRoute, inTopology, ...parts }) {
-      const { register, leave } = createRegistryRoutes({ registries, context, ...parts })
+    addRoutes({ addRoute, inTopology, ...given }) {
+      const changeLogs = new Map([...registries.keys()].map((topology) => [topology, createChangeLog()]))
+      const parts = { registries, changeLogs, context, sockets, ...given }
+      const { register, leave } = createRegistryRoutes(parts)
+      addRoute('GET', `${MEMBER_ROUTE}/live`, inTopology('register', createLiveRoute(parts)))
       addRoute('PUT', MEMBER_ROUTE, inTopology('register', register))
       addRoute('DELETE', MEMBER_ROUTE, inTopology('register', leave))
     },

@@ -2,6 +2,7 @@
 // the cache, so the response and all open long polls see it without another query.
 import * as z from 'zod/mini'
 import { MAX_REGISTRATION_BYTES } from '../../core/api/limits.ts'
+import { LIVE_HEADER } from '../../core/api/live.ts'
 import { memberSchema } from '../../core/model/member-schema.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import {
@@ -19,12 +20,13 @@ import type { DisconnectCounters } from '../health/disconnect-counter.ts'
 import { readReport } from '../health/reports.ts'
 import { MAX_BODY_BYTES, readJsonBody } from '../http/json-body.ts'
 import { waitAtMost } from '../../runtime/with-timeout.ts'
-import { createChangeLog, withFields } from '../cache/change-log.ts'
+import { type ChangeLog, withFields } from '../cache/change-log.ts'
 import { DEADLINE_MS, type WaitingRequest } from '../cache/deadline.ts'
 import { planRevisionOf } from '../cache/plan-revision.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import { problem, type Reply } from '../http/problem.ts'
 import type { FairQueue } from '../http/rate-limit.ts'
+import type { Sockets } from '../live/sockets.ts'
 import type { RegisteredNode, Registry, RegistryContext } from '../registry/registry.ts'
 import { lineOf, PLAIN, prefersText } from '../http/plain-text.ts'
 
@@ -32,6 +34,10 @@ import { lineOf, PLAIN, prefersText } from '../http/plain-text.ts'
 export interface RegistryParts {
   /** The registries by topology. */
   registries: ReadonlyMap<string, Registry>
+  /** The recent changes of those topologies. */
+  changeLogs: ReadonlyMap<string, ChangeLog>
+  caches: readonly TopologyCache[]
+  sockets: Sockets | undefined
   context: Pick<RegistryContext['context'], 'now' | 'log'>
   enqueue: FairQueue
   /** Queries the sources that are due. */
@@ -74,9 +80,8 @@ const BODY = {
 
 /** Creates the routes that nodes use to register, to renew their lease and to leave. */
 export function createRegistryRoutes(parts: RegistryParts) {
-  const { registries, refreshed, current, enqueue, counters } = parts
+  const { changeLogs, sockets, refreshed, current, enqueue, counters } = parts
   const { now, log } = parts.context
-  const changeLogs = new Map([...registries.keys()].map((topology) => [topology, createChangeLog()]))
 
   /** A write that outlasts the deadline continues, and still reaches the cache or the log. */
   async function awaitWrite(cache: TopologyCache, source: string, write: Promise<RegisteredNode>): Promise<Grant> {
@@ -103,10 +108,7 @@ export function createRegistryRoutes(parts: RegistryParts) {
     { caller, cache }: Authorized,
     readRequest: (node: NodeName) => Promise<Write>,
   ): Promise<Reply> {
-    const registry = registries.get(cache.topology)
-    if (registry === undefined) {
-      throw problem('no_registry', 'This topology has no registry source.')
-    }
+    const registry = registryOf(cache, parts)
     const node = nodeParam(c)
     authorize(caller, { verb: 'register', node })
     const write = await readRequest(node)
@@ -126,7 +128,11 @@ export function createRegistryRoutes(parts: RegistryParts) {
   /** The grant with the members, or with only their changes if this instance knows the revision in `?since=`. */
   function withMembers(c: RequestContext, cache: TopologyCache, grant: Grant): Reply {
     const { snapshot, time, headers } = current(cache)
-    const applied = { ...UNCACHED, 'Preference-Applied': 'return=representation' }
+    const applied = {
+      ...UNCACHED,
+      'Preference-Applied': 'return=representation',
+      ...(sockets && { [LIVE_HEADER]: 'yes' }),
+    }
     const changes = changeLogs.get(cache.topology)?.render(snapshot, c.req.query('since'), time)
     if (changes !== undefined) return ok(withFields(grant, changes), applied)
     // The ETag belongs to the member list, which has another URL: RFC 9110, section 8.7. Clients of the first release
@@ -151,10 +157,22 @@ export function createRegistryRoutes(parts: RegistryParts) {
 
     leave: (c: RequestContext, authorized: Authorized) =>
       change(c, authorized, async (node) => {
-        const id = idSchema.safeParse(c.req.query('id'))
-        if (!id.success)
-          throw problem('bad_query', 'Missing or invalid ?id=. Pass the id that the node registered with.')
-        return (registry) => registry.release({ node, id: id.data })
+        const id = idParam(c)
+        return (registry) => registry.release({ node, id })
       }),
   }
+}
+
+/** Returns the registry of a topology. Throws `no_registry`. */
+export function registryOf({ topology }: TopologyCache, { registries }: RegistryParts): Registry {
+  const registry = registries.get(topology)
+  if (registry === undefined) throw problem('no_registry', 'This topology has no registry source.')
+  return registry
+}
+
+/** Returns the value of `?id=`. Throws `bad_query`. */
+export function idParam(c: RequestContext): string {
+  const { data } = idSchema.safeParse(c.req.query('id'))
+  if (data !== undefined) return data
+  throw problem('bad_query', 'Missing or invalid ?id=. Pass the id that the node registered with.')
 }

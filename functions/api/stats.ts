@@ -6,6 +6,7 @@ import type { SavedState } from '../cache/saved-state.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import type { DisconnectCounters } from '../health/disconnect-counter.ts'
 import type { HealthMonitor } from '../health/monitor.ts'
+import type { Sockets } from '../live/sockets.ts'
 import type { RequestContext } from './context.ts'
 import type { RegistryApp } from './registry-app.ts'
 
@@ -24,6 +25,8 @@ export interface TopologyStats {
   readonly members: number
   readonly leases: number
   readonly waiting: number
+  /** The number of open WebSockets. Absent on a host without any. */
+  readonly sockets?: number
   readonly health?: Health['status']
   /** The disconnects that the members have reported to this instance, by reason. */
   readonly disconnects?: Readonly<Record<string, number>>
@@ -45,13 +48,14 @@ interface StatsParts {
   /** The counters of the app that this one replaces at a reload. */
   readonly kept: { readonly requests: RequestCounts; readonly counters: DisconnectCounters } | undefined
   readonly saved: SavedState | undefined
+  readonly sockets: Sockets | undefined
 }
 
 const STATS_INTERVAL_MS = 60_000
 
 /** Creates the stats of an app. `count` takes each response, and `stats` returns those of the given topologies. */
 export function createStats(caches: readonly TopologyCache[], parts: StatsParts) {
-  const { registration, health, log, now, logsFigures, kept, saved } = parts
+  const { registration, health, log, now, logsFigures, kept, saved, sockets } = parts
   let requests: RequestCounts = kept?.requests ?? {}
   // An app that never lasts a minute must log its metrics too.
   let loggedAt = saved ? Number(saved.get('metrics') ?? 0) : now()
@@ -75,6 +79,7 @@ export function createStats(caches: readonly TopologyCache[], parts: StatsParts)
       requests,
       topologies: some.map((cache) => ({
         ...statsOf(cache, registration, now()),
+        ...(sockets && { sockets: sockets.count(cache.topology) }),
         health: health.of(cache).status,
         ...(kept && { disconnects: kept.counters.read(cache) }),
       })),

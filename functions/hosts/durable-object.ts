@@ -7,6 +7,7 @@ import type { Bindings, Owner } from '../api/context.ts'
 import { MAX_BODY_BYTES } from '../http/json-body.ts'
 import { createEdgeApp, type Env } from './edge-app.ts'
 import { edgeSources } from './edge-sources.ts'
+import { type Attachment, createSockets, type HostSocket, type SocketBindings } from '../live/sockets.ts'
 import { createLeaseLog, type LeaseLog } from '../registry/lease-log.ts'
 import { createObjectStore, type ObjectStorage, sweep } from '../stores/durable-object.ts'
 import { openObjectState } from '../stores/object-state.ts'
@@ -25,6 +26,22 @@ interface ObjectError {
   readonly overloaded?: boolean
 }
 
+/** The subset of an object's state that is used here: https://developers.cloudflare.com/durable-objects/api/state/ */
+interface ObjectState {
+  readonly storage: ObjectStorage
+  readonly id?: { readonly name?: string | undefined }
+  acceptWebSocket?(socket: object): void
+  getWebSockets?(): object[]
+}
+
+interface ObjectSocket extends HostSocket {
+  readonly readyState: number
+  deserializeAttachment(): Attachment | null
+}
+
+declare const WebSocketPair: new () => { 0: object; 1: ObjectSocket }
+
+const OPEN = 1
 // About 1.5 s of backoff. There are few attempts, because each may count toward the account's daily requests.
 const ATTEMPTS = 5
 const FIRST_WAIT_MS = 100
@@ -43,15 +60,22 @@ export function shareConfig(config: string | undefined): void {
  * registration.
  */
 export class RegistryObject {
-  readonly #storage: ObjectStorage
+  readonly #state: ObjectState
+  readonly #sockets = createSockets((request, bindings) => this.#app.fetch(request, bindings))
   readonly #app: Hono<{ Bindings: Bindings }>
   #leaseLog: LeaseLog | undefined
 
-  constructor({ storage, id }: { storage: ObjectStorage; id?: { readonly name?: string | undefined } }, env: Env) {
-    this.#storage = storage
+  constructor(state: ObjectState, env: Env) {
+    const { storage, id } = state
+    this.#state = state
+    for (const socket of (state.getWebSockets?.() ?? []) as ObjectSocket[]) {
+      const attachment = socket.deserializeAttachment()
+      if (socket.readyState === OPEN && attachment?.key !== undefined) this.#sockets.restore(socket, attachment)
+    }
     this.#app = createEdgeApp(env, {
       bundledConfig,
       loaders: edgeSources,
+      sockets: this.#sockets,
       stores: { 'durable-object': createObjectStore(storage) },
       openSaved: (log) => {
         const saved = openObjectState(storage, log)
@@ -66,12 +90,36 @@ export class RegistryObject {
   }
 
   fetch(request: Request): Response | Promise<Response> {
-    return this.#app.fetch(request)
+    const isUpgrade = request.headers.get('upgrade')?.toLowerCase() === 'websocket'
+    const bindings: SocketBindings = isUpgrade ? { acceptSocket: (use) => this.#accept(use) } : {}
+    return this.#app.fetch(request, bindings)
+  }
+
+  /** With the Hibernation API, the object is not billed while its sockets are silent. */
+  #accept(use: (socket: HostSocket) => void): Response {
+    const { 0: webSocket, 1: socket } = new WebSocketPair()
+    this.#state.acceptWebSocket?.(socket)
+    use(socket)
+    // Compression would cost each socket about 270 kB. An empty value does not decline it.
+    const headers = { 'Sec-WebSocket-Extensions': 'none' }
+    return new Response(null, { status: 101, webSocket, headers } as ResponseInit)
+  }
+
+  webSocketMessage(socket: HostSocket, message: unknown): Promise<void> {
+    return this.#sockets.receive(socket, message)
+  }
+
+  webSocketClose(socket: HostSocket): void {
+    this.#sockets.close(socket)
+  }
+
+  webSocketError(socket: HostSocket): void {
+    this.#sockets.close(socket)
   }
 
   async alarm(): Promise<void> {
     // If all nodes have died, no request may have noticed it.
-    for (const lease of await sweep(this.#storage, Date.now())) this.#leaseLog?.expired(lease)
+    for (const lease of await sweep(this.#state.storage, Date.now())) this.#leaseLog?.expired(lease)
   }
 }
 

@@ -22,6 +22,7 @@ export interface EdgeOptions
     | 'transports'
     | 'freezing'
     | 'longPoll'
+    | 'sockets'
     | 'ownerOf'
     | 'routes'
     | 'compress'

@@ -32,6 +32,8 @@ export interface Registry {
   /** The source's id. */
   readonly id: string
   readonly source: Source<unknown>
+  /** The longest lease that it grants, in ms. */
+  readonly ttlMs: number
   /** The times of each registered node, as this instance has last read or written them. */
   readonly leases: ReadonlyMap<string, Pick<Member, 'since' | 'ends'>>
   /** The report in a node's lease, as this instance has last read or written it. */
@@ -195,6 +197,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
 
   return {
     id: entry.id,
+    ttlMs,
     leases: times,
     reportOf: reports.reportOf,
     duplicateOf: (node) => reports.duplicateOf(node, now()),

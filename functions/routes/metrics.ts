@@ -26,8 +26,8 @@ export function functionMetrics({ requests, topologies }: FunctionStats, alertin
   const metric = (name: string, help: string, samples: Sample[]): Metric => {
     return { name: `rollcall_function_${name}`, type: name.endsWith('_total') ? 'counter' : 'gauge', help, samples }
   }
-  const counts = (field: 'members' | 'leases' | 'waiting') =>
-    topologies.map((each): Sample => [{ topology: each.topology }, each[field]])
+  const counts = (field: 'members' | 'leases' | 'waiting' | 'sockets') =>
+    topologies.map((each): Sample => [{ topology: each.topology }, each[field] ?? 0])
   const sources = topologies.flatMap(({ topology, sources }) => sources.map((each) => ({ topology, ...each })))
   const served = Object.entries(requests).flatMap(([route, statuses]) =>
     Object.entries(statuses).map(([status, count]): Sample => [{ route, status }, count]),
@@ -57,6 +57,7 @@ export function functionMetrics({ requests, topologies }: FunctionStats, alertin
     metric('alert', '1 while the cluster is not connected, for each topology with alert: true.', alerts),
     metric('leases', 'The number of registered nodes.', counts('leases')),
     metric('waiting_callers', 'The number of open long polls.', counts('waiting')),
+    metric('sockets', 'The number of open WebSockets of JavaScript services.', counts('sockets')),
     metric('disconnects_total', 'The disconnects that the members have reported, by reason.', disconnects),
   ]
 }

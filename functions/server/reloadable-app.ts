@@ -9,6 +9,7 @@ import { transports } from '../../sources/shared/transports.ts'
 import { buildApp } from '../api/app.ts'
 import { compileOnce } from '../http/compiled-schemas.ts'
 import { problem } from '../http/problem.ts'
+import { createSockets, type Sockets } from '../live/sockets.ts'
 import { description, pageRoutes, readiness } from '../routes/host-routes.ts'
 import { metrics } from '../routes/metrics.ts'
 import { createStoreChooser } from '../stores/default.ts'
@@ -16,13 +17,16 @@ import { stores } from '../stores/index.ts'
 import type { SqliteStores } from '../stores/sqlite.ts'
 import { serverLoaders } from './kept-source.ts'
 import { createKeptState } from './kept-state.ts'
+import type { LiveApp } from './websockets.ts'
 
 /** An app whose config can change. */
 export interface ReloadableApp {
   readonly fetch: (request: Request) => Response | Promise<Response>
+  /** The app that serves now, for a request that opens a WebSocket. */
+  readonly current: () => LiveApp
   /** Serves this config from now on. If it throws, the previous one stays. */
   readonly reload: (config: FunctionConfig) => void
-  /** Ends the open long polls, and stops the sources. */
+  /** Ends the open long polls and WebSockets, and stops the sources. */
   readonly close: () => void
 }
 
@@ -41,7 +45,11 @@ export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }
   const state = createKeptState(log)
   let current = build(first)
 
-  function build(config: FunctionConfig): { app: ReturnType<typeof buildApp>; polls: AbortController } {
+  function build(config: FunctionConfig): {
+    app: ReturnType<typeof buildApp>
+    polls: AbortController
+    sockets: Sockets
+  } {
     const isOpen = config.auth === undefined
     if (isOpen && !isLoopback(host)) {
       const message = `Cannot serve on ${host} without auth in the config. Add a token (rollcall token creates one), or set auth: none.`
@@ -51,6 +59,7 @@ export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }
     requireServable(config)
     const topologies = chooseStores(config.topologies)
     const polls = new AbortController()
+    const sockets: Sockets = createSockets((request, bindings) => app.fetch(request, bindings))
     const app = buildApp({
       ...supportedKinds(),
       stores: { ...stores, sqlite: sqlite.open },
@@ -60,24 +69,28 @@ export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }
       cors: config.cors,
       warnings: config.warnings,
       longPoll: polls.signal,
+      sockets,
       compress: gzipSync,
       log,
       routes: { ...pageRoutes, '/openapi.json': description, '/readyz': readiness, '/metrics': metrics },
       ...(isOpen && { guard: createHostCheck() }),
     })
-    return { app, polls }
+    return { app, polls, sockets }
   }
 
   return {
     fetch: (request) => current.app.fetch(request, BINDINGS),
+    current: () => current,
     reload(config) {
       const previous = current
       current = build(config)
-      // The callers get 304 and ask again, so the new config checks their tokens.
+      // The callers ask again, so the new config checks their tokens.
       previous.polls.abort()
+      previous.sockets.closeAll()
     },
     close() {
       current.polls.abort()
+      current.sockets.closeAll()
       state.close()
     },
   }

@@ -11,6 +11,7 @@ import { guardLog } from '../../runtime/guards.ts'
 import type { Log } from '../../runtime/log.ts'
 import { createSqliteStores, type SqliteStores } from '../stores/sqlite.ts'
 import { createReloadableApp, type ReloadableApp } from './reloadable-app.ts'
+import { SelectiveUpgrade, serveWebSockets } from './websockets.ts'
 
 /** The options of `serve`. */
 export interface ServeOptions {
@@ -67,12 +68,14 @@ async function start(options: ServeOptions, sqlite: SqliteStores): Promise<Reloa
     requestTimeout: requestTimeoutMs,
     connectionsCheckingInterval: requestTimeoutMs / 10,
     keepAliveTimeout: KEEP_ALIVE_MS,
+    IncomingMessage: SelectiveUpgrade,
   }
   const server = createAdaptorServer({
     fetch: app.fetch,
     hostname: 'localhost',
     serverOptions,
   }) as Server
+  serveWebSockets(server, app.current, log)
   await listen(server, { port, host })
   const { port: bound } = server.address() as AddressInfo
   const url = `http://${formatHostPort({ host, port: bound })}`
@@ -81,7 +84,7 @@ async function start(options: ServeOptions, sqlite: SqliteStores): Promise<Reloa
     url,
     reload: app.reload,
     async close() {
-      // End the open long polls, which would otherwise delay the shutdown.
+      // End the open long polls and WebSockets, which would otherwise delay the shutdown.
       app.close()
       await close(server)
       sqlite.close()

@@ -14,7 +14,7 @@ export async function openBusyStore() {
   const clock = createClock()
   const storage = createStorage()
   const written = []
-  const { exec } = storage.sql
+  const exec = storage.sql.exec.bind(storage.sql)
   storage.sql.exec = (query, ...values) => {
     if (query.startsWith('INSERT')) written.push(values[0])
     return exec(query, ...values)

@@ -1,0 +1,49 @@
+// Sends the changes of a topology to its sockets. The first change goes out at once. Those that follow within a pause
+// share one message, so that a deploy of a large cluster cannot overload the function.
+import type { ChangeLog } from '../cache/change-log.ts'
+import type { MembersSnapshot } from '../cache/snapshot.ts'
+import type { TopologyCache } from '../cache/topology-cache.ts'
+import type { Sockets } from './sockets.ts'
+
+/** Returns the first message's document for a new socket, whose member has the list at `since`. */
+export type StartPushes = (snapshot: MembersSnapshot, since: string | undefined) => string
+
+interface PushParts {
+  readonly sockets: Sockets
+  readonly changeLog: ChangeLog
+  readonly now: () => number
+}
+
+// The pause grows with the number of sockets: it is half a second for 1,000.
+const MESSAGES_PER_SECOND = 2_000
+
+/** Starts to push the changes of a topology. It sets no timer at rest, so that a Durable Object can hibernate. */
+export function pushChanges(cache: TopologyCache, { sockets, changeLog, now }: PushParts): StartPushes {
+  const { topology } = cache
+  // All sockets have this revision, or a later one. It is unknown after hibernation, so they then get the whole list.
+  let pushed: string | undefined
+  let timer: ReturnType<typeof setTimeout> | undefined
+
+  function changesSince(snapshot: MembersSnapshot, since: string | undefined): string {
+    return changeLog.render(snapshot, since, now()) ?? snapshot.render(now())
+  }
+
+  function push(): void {
+    timer = undefined
+    sockets.closeExpired()
+    const snapshot = cache.snapshot()
+    if (snapshot === undefined || snapshot.revision === pushed) return
+    sockets.push(topology, changesSince(snapshot, pushed))
+    pushed = snapshot.revision
+    timer = setTimeout(push, (1_000 * sockets.count(topology)) / MESSAGES_PER_SECOND)
+  }
+
+  cache.onAnswer(() => {
+    if (sockets.count(topology) > 0) timer ??= setTimeout(push)
+  })
+
+  return (snapshot, since) => {
+    if (sockets.count(topology) === 0) pushed = snapshot.revision
+    return changesSince(snapshot, since)
+  }
+}

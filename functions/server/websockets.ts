@@ -1,0 +1,88 @@
+// The members' WebSockets on Node.js, with the `ws` package. live/sockets.ts has their rules.
+import { IncomingMessage, type Server, STATUS_CODES } from 'node:http'
+import type { Duplex } from 'node:stream'
+import type { WebSocket, WebSocketServer } from 'ws'
+import type { Log } from '../../runtime/log.ts'
+import { type HostSocket, MAX_MESSAGE_BYTES, type SocketBindings, type Sockets } from '../live/sockets.ts'
+
+/** An app with its sockets. */
+export interface LiveApp {
+  readonly app: { fetch(request: Request, bindings: SocketBindings): Response | Promise<Response> }
+  readonly sockets: Sockets
+}
+
+/** How much a member may leave unread. It is more than the longest list. */
+export const MAX_UNSENT_BYTES = 8 * 1024 * 1024
+const LIVE_ROUTE = /\/members\/[^/?]+\/live(\?|$)/
+// Stands for 101, which a `Response` cannot have.
+const ACCEPTED = 204
+
+/**
+ * A request that counts as an upgrade only if it is for a member's socket. Once a server listens for upgrades, Node
+ * would no longer serve any request with that header, such as those of Java's client with `Upgrade: h2c`.
+ */
+export class SelectiveUpgrade extends IncomingMessage {
+  // Node's constructor sets `upgrade`, before a field would exist.
+  declare wantsUpgrade: boolean
+
+  get upgrade(): boolean {
+    return this.wantsUpgrade && this.headers.upgrade?.toLowerCase() === 'websocket' && LIVE_ROUTE.test(this.url ?? '')
+  }
+
+  set upgrade(value: boolean) {
+    this.wantsUpgrade = value
+  }
+}
+
+/** Serves the upgrades of a server. `current` returns its app, which a reload replaces. */
+export function serveWebSockets(server: Server, current: () => LiveApp, log: Log): void {
+  let handshakes: WebSocketServer | undefined
+
+  function adapt(raw: WebSocket, sockets: Sockets): HostSocket {
+    const socket: HostSocket = {
+      send: (message) => (raw.bufferedAmount > MAX_UNSENT_BYTES ? sockets.close(socket) : raw.send(message)),
+      // A closing handshake would wait for a member that may be gone.
+      close: () => raw.terminate(),
+    }
+    raw.on('message', (data, isBinary) => void sockets.receive(socket, isBinary ? data : (data as Buffer).toString()))
+    raw.on('error', () => sockets.close(socket))
+    raw.on('close', () => sockets.close(socket))
+    return socket
+  }
+
+  async function upgrade(incoming: IncomingMessage, stream: Duplex, head: Buffer): Promise<void> {
+    // `ws` is CommonJS. In a bundle that cannot load it, only this request fails.
+    const { WebSocketServer: Handshakes } = await import('ws')
+    handshakes ??= new Handshakes({ noServer: true, clientTracking: false, maxPayload: MAX_MESSAGE_BYTES })
+    const { app, sockets } = current()
+    const request = new Request(`http://localhost${incoming.url}`, {
+      headers: incoming.headers as Record<string, string>,
+    })
+    const response = await app.fetch(request, {
+      acceptSocket(use) {
+        handshakes?.handleUpgrade(incoming, stream, head, (raw) => use(adapt(raw, sockets)))
+        return new Response(null, { status: ACCEPTED })
+      },
+    })
+    if (response.status !== ACCEPTED) stream.end(await serialize(response), () => stream.destroy())
+  }
+
+  server.on('upgrade', (incoming, stream, head) => {
+    stream.on('error', () => stream.destroy())
+    upgrade(incoming, stream, head).catch((err: unknown) => {
+      log.error({ err }, 'cannot open a WebSocket, so the service uses HTTP')
+      stream.destroy()
+    })
+  })
+}
+
+/** Node gives an upgrade no response object. */
+async function serialize(response: Response): Promise<string> {
+  const body = await response.text()
+  const headers = [...response.headers, ['connection', 'close'], ['content-length', Buffer.byteLength(body)]]
+  const lines = [
+    `HTTP/1.1 ${response.status} ${STATUS_CODES[response.status]}`,
+    ...headers.map((each) => each.join(': ')),
+  ]
+  return `${lines.join('\r\n')}\r\n\r\n${body}`
+}
