@@ -52,6 +52,9 @@ interface ApiRequest {
 /** Resolves with a successful response, and rejects with the function's error. */
 export type Caller = (request: ApiRequest, options: RequestOptions) => Promise<HttpResponse>
 
+/** A body, and the URL that it is from. */
+export type ResponseText = Pick<HttpResponse, 'target' | 'text'>
+
 const TIMEOUT_MS = 5_000
 // `readToken` may have to log in first. With 10 s, a renewal and its retry still fit into a lease of 30 s.
 const TOKEN_TIMEOUTS = 2
@@ -178,14 +181,14 @@ function refused(response: HttpResponse): RollcallError {
 }
 
 /** Validates the JSON of a response. Throws `bad_answer`. */
-export function parsed<Parsed>(response: HttpResponse, schema: z.ZodMiniType<Parsed>): Parsed {
+export function parsed<Parsed>(response: ResponseText, schema: z.ZodMiniType<Parsed>): Parsed {
   const { data, error } = schema.safeParse(jsonOf(response))
   if (error === undefined) return data
   throw notADocument(response, error.issues[0]?.path.join('.') || 'its root')
 }
 
 /** The error for a response that is invalid at `where`. */
-export function notADocument({ target }: HttpResponse, where: string): RollcallError {
+export function notADocument({ target }: ResponseText, where: string): RollcallError {
   const message = `The response from ${target} is not from a rollcall function (invalid at ${where}). Check url.`
   return new RollcallError('bad_answer', message)
 }

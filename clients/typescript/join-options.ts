@@ -22,6 +22,11 @@ export interface JoinOptions extends Pick<CallerOptions, 'token' | 'readToken' |
   readonly meta?: Readonly<Record<string, string>> | undefined
   /** Called with the first peers just after `join` has resolved, and then on each change. Its errors are logged. */
   readonly onChange?: ((peers: Peer[], change: PeerChange) => unknown) | undefined
+  /**
+   * Gets each change at once over a WebSocket, where that is possible. The process then stays alive until it leaves.
+   * @default false
+   */
+  readonly live?: boolean | undefined
   /** A logger like pino. If it throws or lacks a method, the console gets those lines. @default console.warn */
   readonly log?: Log | undefined
 }
@@ -38,7 +43,7 @@ export interface Identity extends Omit<Peer, 'address'> {
 
 // `fetch` refuses credentials, and a query would end up in the middle of the full URL.
 const BASE_URL = /^https?:\/\/[^/@?#]+(\/[^?#]*)?$/i
-const KNOWN_OPTION = /^(url|token|readToken|topology|address|name|meta|onChange|log|fetch|clock)$/
+const KNOWN_OPTION = /^(url|token|readToken|topology|address|name|meta|onChange|live|log|fetch|clock)$/
 
 /** The keys that are not options of `join`. */
 export function unknownOptionsOf(options: AnyJoinOptions): string[] {

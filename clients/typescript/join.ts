@@ -1,6 +1,6 @@
 // `join` keeps a JavaScript service registered, and its list of peers current. The lease keeper (lease.ts) decides when
-// to renew. Each renewal returns what has changed, so there is no other request and no long poll. peer-list.ts decides
-// what a response means for the list.
+// to renew. Each renewal returns what has changed, and with `live`, live.ts brings the changes in between. peer-list.ts
+// decides what they mean for the list.
 import type { Added } from '../../core/common/added.ts'
 import { AnyCodeError, describeError, RollcallError } from '../../core/common/error.ts'
 import { printable } from '../../core/common/excerpt.ts'
@@ -13,7 +13,9 @@ import { withDeadline } from '../../runtime/with-timeout.ts'
 import { createClient, type Listing, type Registered, type Registration, type RequestOptions } from './client.ts'
 import { clientOptionsOf, identityOf, type JoinOptions, unknownOptionsOf } from './join-options.ts'
 import { createLeaseKeeper } from './lease.ts'
-import { nextPeers, type Peer, type PeerChange, peersMissingFrom, type TrackedPeer } from './peer-list.ts'
+import { createLiveTransport, type LiveTransport } from './live.ts'
+import { parsePush } from './members-document.ts'
+import { nextPeers, type Peer, type PeerChange, peersMissingFrom, type TrackedPeer, withListed } from './peer-list.ts'
 import { workerGroupOf } from './worker-group.ts'
 
 /** A service's view of its cluster. */
@@ -57,6 +59,7 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
   } & { readonly address: NoInfer<Address> },
 ): Promise<Cluster> {
   const { onChange } = options
+  const isLive = options.live === true
   const log = guardLog(options.log ?? CONSOLE_LOG)
   const clientOptions = clientOptionsOf(options)
   if (clientOptions === undefined) {
@@ -65,13 +68,18 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
   }
   const { name: self, address, meta } = identityOf(options)
   for (const key of unknownOptionsOf(options)) log.warn({}, `join ignores the unknown option ${key}`)
-  // While the caller awaits `join` or `leave`, the process must stay alive.
+  if (typeof (options.live ?? false) !== 'boolean') log.warn({}, 'join ignores live, because it is not true or false')
+  // While the caller awaits `join` or `leave`, the process must stay alive. A socket keeps it alive too, so a live
+  // service must not end by chance while it has none.
   const foreground = guardClock(options.clock)
-  const clock = options.clock ? foreground : backgroundClock
-  // The lease keeper retries a renewal itself, but not the leave notice.
-  const client = createClient({ ...clientOptions, clock, retries: 0 })
-  const leaveClient = createClient({ ...clientOptions, clock })
+  const clock = options.clock || isLive ? foreground : backgroundClock
   const id = crypto.randomUUID()
+  const running = new AbortController()
+  let hasWarnedOfHttp = false
+  const live = isLive ? startLive() : undefined
+  // The lease keeper retries a renewal itself, but not the leave notice.
+  const client = createClient({ ...clientOptions, ...(live && { fetch: live.fetch }), clock, retries: 0 })
+  const leaveClient = createClient({ ...clientOptions, clock })
   const traits = { connectionless: true, workerGroup: workerGroupOf(address), ...(address === undefined && GATEWAY) }
   warnIfTooLarge({ id, address, meta, ...traits }, log)
   const lease = createLeaseKeeper({
@@ -88,7 +96,6 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
     log,
   })
   const starting = new AbortController()
-  const running = new AbortController()
   const started = foreground.sleep(START_MS, starting.signal)
   // A handler may use the result of `join`, so it waits until the caller has that.
   const returned = started.then(() => foreground.sleep(1, running.signal))
@@ -119,7 +126,28 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
       cluster.error = new AnyCodeError(code, message, { cause, ...details })
       retryAfterMs = details.retryAfterMs ?? 0
       throw cause
+    } finally {
+      live?.resume(last?.revision)
     }
+  }
+
+  function startLive(): LiveTransport | undefined {
+    if (!options.fetch) return createLiveTransport({ id, onPush, onUnavailable, clock, signal: running.signal })
+    onUnavailable('a WebSocket would bypass the fetch option')
+    return undefined
+  }
+
+  function onUnavailable(reason: string): void {
+    if (!hasWarnedOfHttp) log.warn({}, `changes arrive with each renewal instead of live, because ${reason}`)
+    hasWarnedOfHttp = true
+  }
+
+  function onPush(text: string): string | undefined {
+    const changes = parsePush(text)
+    if (changes === undefined) return undefined
+    const { removed } = update(withListed(tracked, changes, { self, now: clock.now() }))
+    const hasNotice = changes.members.some(({ status }) => status === 'leaving')
+    return hasNotice || removed.length > 0 ? changes.revision : undefined
   }
 
   function receive(listing: Listing): void {
@@ -132,13 +160,17 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
     const current = warningsOf(listing, cluster.error)
     for (const warning of current) if (!warnings.includes(warning)) log.warn({}, warning)
     warnings = current
-    const before = tracked
-    tracked = nextPeers(before, listing, { self, now, isRecovering: now <= recoversAt })
     starting.abort()
-    const change = { added: peersMissingFrom(before, tracked), removed: peersMissingFrom(tracked, before) }
-    if (change.added.length + change.removed.length === 0) return
+    update(nextPeers(tracked, listing, { self, now, isRecovering: now <= recoversAt }))
+  }
+
+  function update(next: TrackedPeer[]): PeerChange {
+    const change = { added: peersMissingFrom(tracked, next), removed: peersMissingFrom(next, tracked) }
+    tracked = next
+    if (change.added.length + change.removed.length === 0) return change
     cluster.peers = tracked.map(({ peer }) => peer)
     void notify([...cluster.peers], change)
+    return change
   }
 
   async function notify(peers: Peer[], change: PeerChange): Promise<void> {

@@ -4,8 +4,7 @@ import { listedMemberSchema, membersDocumentSchema } from '../../core/api/docume
 import { excerpt, firstLine } from '../../core/common/excerpt.ts'
 import { type Member, mergeMembers } from '../../core/model/member.ts'
 import { newestIncarnations } from '../../core/sources/newest-incarnation.ts'
-import type { HttpResponse } from '../../runtime/http/request.ts'
-import { notADocument, parsed } from './caller.ts'
+import { notADocument, parsed, type ResponseText } from './caller.ts'
 
 // Each member is parsed alone. If a later version writes one of them in another way, the others can still be read.
 const documentSchema = z.extend(membersDocumentSchema, { members: z.array(z.unknown()) })
@@ -14,7 +13,7 @@ const documentSchema = z.extend(membersDocumentSchema, { members: z.array(z.unkn
  * Returns the document, with a `warning` if an entry cannot be read. If it has only changes, `earlier` has the members
  * that they apply to. Throws `bad_answer`.
  */
-export function parseDocument(response: HttpResponse, earlier: readonly Member[] = []) {
+export function parseDocument(response: ResponseText, earlier: readonly Member[] = []) {
   const { members: entries, ...document } = parsed(response, documentSchema)
   // `readEntries` would drop `since` and `ends`, and its advice would add 1 kB to the compressed client.
   const results = entries.map((entry) => listedMemberSchema.safeParse(entry))
@@ -29,4 +28,13 @@ export function parseDocument(response: HttpResponse, earlier: readonly Member[]
   const field = firstLine(results[first]?.error?.issues[0]?.path.join('.') || 'form')
   const warning = `${count} of ${entries.length} entries are not valid members, starting with entry ${first + 1}, ${excerpt(node)}: this version of rollcall cannot read its ${field}`
   return { ...document, members, warning, flaw: warning }
+}
+
+/** Undefined if a pushed document is invalid. The next renewal gets the same changes, and reports that. */
+export function parsePush(text: string): ReturnType<typeof parseDocument> | undefined {
+  try {
+    return parseDocument({ target: 'the WebSocket', text })
+  } catch {
+    return undefined
+  }
 }

@@ -2,6 +2,8 @@
 // adds a peer, and a leave notice removes one at once. A peer that is merely missing may still run: after a short
 // outage, its lease can expire a few seconds before its next retry.
 //
+// A push has only the changes, so it never counts as a list that lacks a peer.
+//
 // Invariant: a missing peer is removed only after two separate, complete lookups have lacked it. A response does not
 // say which source lists a member, so the registry decides for a peer with an id, and all sources for any other.
 import type { HostPort } from '../../core/common/host-port.ts'
@@ -69,7 +71,11 @@ export function nextPeers(
 }
 
 /** Adds the members that are up, and removes those with a leave notice. A peer that is merely missing stays. */
-function withListed(before: readonly TrackedPeer[], listing: PeerListing, { self, now }: Circumstances): TrackedPeer[] {
+export function withListed(
+  before: readonly TrackedPeer[],
+  listing: PeerListing,
+  { self, now }: Circumstances,
+): TrackedPeer[] {
   const known = new Map(before.map((each) => [each.peer.name, each]))
   for (const { node: name, status, id, address, meta = {} } of listing.members) {
     const earlier = known.get(name)

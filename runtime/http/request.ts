@@ -78,7 +78,7 @@ export async function send(given: HttpRequest, context: HttpContext): Promise<Ht
 }
 
 /** Parses the body as JSON. Throws `bad_answer` with the beginning of the body. */
-export function jsonOf({ target, text }: HttpResponse): unknown {
+export function jsonOf({ target, text }: Pick<HttpResponse, 'target' | 'text'>): unknown {
   const parsed = parseJson(text)
   if (parsed !== undefined) return parsed
   const got = text === '' ? 'an empty body' : excerpt(text)

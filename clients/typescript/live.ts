@@ -1,0 +1,148 @@
+// The WebSocket of a live service: see core/api/live.ts. It is a `fetch` for the service's renewals, so tokens, errors
+// and retries work as over HTTP. A renewal that the socket does not answer is repeated over HTTP at once.
+//
+// Only a renewal that has succeeded over HTTP opens a socket. So there is no timer to reconnect, and after a restart
+// of the function, the services come back as spread out as their renewals.
+import { LIVE_HEADER, type MessageHead, messageOf, splitMessage } from '../../core/api/live.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import { withTimeout } from '../../runtime/with-timeout.ts'
+
+/** The transport of one service, which has one renewal in flight at a time. */
+export interface LiveTransport {
+  readonly fetch: typeof fetch
+  /** Call it when a renewal has been handled, with the revision of the service's list. */
+  readonly resume: (revision: string | undefined) => void
+}
+
+interface LiveOptions {
+  readonly id: string
+  /** Gets each pushed members document. Returns its revision if that should be confirmed. */
+  readonly onPush: (text: string) => string | undefined
+  /** Gets the reason each time that no socket can be had. */
+  readonly onUnavailable: (reason: string) => void
+  readonly clock: Clock
+  /** Closes the socket for good. */
+  readonly signal: AbortSignal
+}
+
+type RequestHeaders = Record<string, string>
+
+// That a renewal gets no response is how a half-open socket shows. This leaves 3 s of its timeout for HTTP, so the
+// service still learns of a drain before that ends.
+const RESPONSE_MS = 2_000
+// While sockets fail, the renewals between two attempts double up to this.
+const MAX_SPACING = 8
+const REFUSED = 'a WebSocket does not work here (check that each proxy passes on the Upgrade header)'
+
+/** Creates the transport. It opens no socket before the first renewal. */
+export function createLiveTransport({ id, onPush, onUnavailable, clock, signal }: LiveOptions): LiveTransport {
+  let socket: WebSocket | undefined
+  let ticket: string | undefined
+  let settle: ((response?: Response) => void) | undefined
+  // The pushes that have followed a response. They are newer, so they wait until it has been handled.
+  let held: string[] | undefined
+  let offer: { url: URL; headers: RequestHeaders } | undefined
+  // The sockets since one has last carried a renewal, and the offers to skip before the next.
+  let attempts = 0
+  let skips = 0
+  signal.addEventListener('abort', close)
+
+  function close(): void {
+    const closing = socket
+    socket = ticket = undefined
+    closing?.close()
+    settle?.()
+  }
+
+  function deliver(text: string): void {
+    const revision = onPush(text)
+    if (revision !== undefined) socket?.send(messageOf({ revision }))
+  }
+
+  function receive(message: string): void {
+    const { head, body } = splitMessage(message)
+    ticket = head.ticket ?? ticket
+    if (head.status === undefined) return held ? void held.push(body) : deliver(body)
+    held = []
+    attempts = skips = 0
+    settle?.(responseOf(head, body))
+  }
+
+  function open(url: URL, headers: RequestHeaders, revision: string): void {
+    // A proxy may also accept the socket, and then drop it or its messages.
+    if (attempts > 1) onUnavailable(REFUSED)
+    skips = Math.min(2 ** attempts++, MAX_SPACING) - 1
+    const query = new URLSearchParams({ id, since: revision }).toString()
+    const opened = tryToOpen(`${url.origin.replace('http', 'ws')}${url.pathname}/live?${query}`, headers)
+    if (opened === undefined) return onUnavailable('this runtime has no WebSocket that can send headers')
+    let hasWorked = false
+    socket = opened
+    opened.addEventListener('message', ({ data }) => {
+      hasWorked = true
+      if (socket === opened) receive(String(data))
+    })
+    // Node.js 22 reports a refused handshake only as an error.
+    for (const type of ['close', 'error']) {
+      opened.addEventListener(type, () => {
+        if (socket !== opened) return
+        close()
+        if (!hasWorked) onUnavailable(REFUSED)
+      })
+    }
+  }
+
+  /** Undefined if the socket is not open, or does not respond. */
+  async function ask(head: MessageHead, request: RequestInit): Promise<Response | undefined> {
+    if (ticket === undefined) return undefined
+    socket?.send(messageOf({ ...head, ticket }, request.body as string))
+    return await withTimeout({ ms: RESPONSE_MS, clock, signal: request.signal ?? undefined }, (limit) => {
+      return new Promise<Response | undefined>((resolve) => {
+        settle = resolve
+        limit.addEventListener('abort', () => resolve(undefined))
+      })
+    })
+  }
+
+  return {
+    async fetch(target, request = {}) {
+      if (request.method !== 'PUT') return await fetch(target, request)
+      const url = new URL(target as string)
+      const headers = request.headers as RequestHeaders
+      const answer = await ask({ query: url.search, headers }, request)
+      if (answer !== undefined) return answer
+      close()
+      const response = await fetch(target, request)
+      if (response.headers.has(LIVE_HEADER)) offer = { url, headers }
+      else if (response.ok) onUnavailable('the discovery function offers no WebSocket')
+      return response
+    },
+
+    resume(revision) {
+      const pushes = held ?? []
+      const offered = offer
+      held = offer = undefined
+      for (const text of pushes) deliver(text)
+      if (offered && revision !== undefined && !signal.aborted && skips-- <= 0) {
+        open(offered.url, offered.headers, revision)
+      }
+    },
+  }
+}
+
+/** Undefined on Node.js 20, which has no `WebSocket`, and in a browser, whose `WebSocket` takes no headers. */
+function tryToOpen(url: string, headers: RequestHeaders): WebSocket | undefined {
+  try {
+    return new WebSocket(url, { headers })
+  } catch {
+    return undefined
+  }
+}
+
+/** Undefined if the message is malformed. */
+function responseOf(head: MessageHead, body: string): Response | undefined {
+  try {
+    return new Response(body, head)
+  } catch {
+    return undefined
+  }
+}
