@@ -85,6 +85,8 @@ export interface Registration {
   readonly connectionless?: boolean | undefined
   /** The node only calls the others. It holds a lease, but is not listed. @default false */
   readonly gateway?: boolean | undefined
+  /** The node is about to stop, and asks whether it may. Send it with the status `leaving`. @default false */
+  readonly draining?: boolean | undefined
   /** The same for all worker processes of one service, which then share a lease. It has the form of an `id`. */
   readonly workerGroup?: string | undefined
   /** The node's connections, for the topology's health. */
@@ -98,6 +100,8 @@ export interface Registered {
   readonly revision: string
   /** The members, if the call asked for them. */
   readonly listing?: Listing
+  /** For a node that is `draining`: whether it may stop, because no member still calls it. */
+  readonly drained?: boolean | undefined
   /** Set if another running node has this name. */
   readonly duplicate?: Added<DuplicateNotice>
 }

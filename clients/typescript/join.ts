@@ -12,6 +12,7 @@ import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { createClient, type Listing, type Registered, type Registration, type RequestOptions } from './client.ts'
 import { clientOptionsOf, identityOf, type JoinOptions, unknownOptionsOf } from './join-options.ts'
+import { waitForPeers } from './drain.ts'
 import { createLeaseKeeper } from './lease.ts'
 import { createLiveTransport, type LiveTransport } from './live.ts'
 import { parsePush } from './members-document.ts'
@@ -26,6 +27,11 @@ export interface Cluster {
   readonly peers: readonly Peer[]
   /** Why `peers` may be out of date: the last request, or a source of the discovery function, has failed. */
   readonly error: RollcallError | undefined
+  /**
+   * Tells the others that the service stops, waits until they know, and leaves. `peers` stays current until then.
+   * Takes about a second if all are live, and otherwise 18 s by default. Never rejects.
+   */
+  readonly drain?: Added<() => Promise<void>>
   /** Deregisters the service, and stops updating `peers`. Takes at most 2 s, and never rejects. */
   readonly leave: () => Promise<void>
 }
@@ -38,6 +44,9 @@ const LEAVE_MS = 1_900
 // A function before 0.7.0 ignores `gateway`. It lists a member that is leaving, but neither counts nor dials it.
 const GATEWAY = { gateway: true, status: 'leaving' } as const
 
+// A function before 0.7.0 ignores `draining`, and never confirms it.
+const DRAINING = { draining: true, status: 'leaving' } as const
+
 const CONSOLE_LOG: Log = { debug() {}, info: print, warn: print, error: print }
 
 /**
@@ -47,7 +56,7 @@ const CONSOLE_LOG: Log = { debug() {}, info: print, warn: print, error: print }
  * @example
  * const cluster = await join({ url, token, topology: 'web', address: { host: '10.0.0.5', port: 3000 } })
  * cluster.peers // [{ name: 'service-3000@10.0.0.6', address: { host: '10.0.0.6', port: 3000 }, meta: {} }]
- * await cluster.leave()
+ * await cluster.drain()
  */
 // A call gets the default of `Address`, so it may pass `null`. A wrapper with the type `typeof join` gets the
 // constraint, so one that was written for 0.6.0 can still read `options.address.host`. The signature has only
@@ -64,7 +73,7 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
   const clientOptions = clientOptionsOf(options)
   if (clientOptions === undefined) {
     log.warn({}, 'no url is set, so this service runs alone')
-    return { self: undefined, peers: [], error: undefined, leave: async () => {} }
+    return { self: undefined, peers: [], error: undefined, drain: async () => {}, leave: async () => {} }
   }
   const { name: self, address, meta } = identityOf(options)
   for (const key of unknownOptionsOf(options)) log.warn({}, `join ignores the unknown option ${key}`)
@@ -96,6 +105,7 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
     log,
   })
   const starting = new AbortController()
+  const renewing = new AbortController()
   const started = foreground.sleep(START_MS, starting.signal)
   // A handler may use the result of `join`, so it waits until the caller has that.
   const returned = started.then(() => foreground.sleep(1, running.signal))
@@ -105,18 +115,22 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
   // The Retry-After of the last request, or 0, if that request has failed.
   let retryAfterMs: number | undefined
   let recoversAt = -Infinity
+  let draining: Promise<void> | undefined
   let leaving: Promise<void> | undefined
+  let registered: Registered | undefined
   const cluster: { -readonly [Key in keyof Cluster]: Cluster[Key] } = {
     // A copy, so that the program cannot change what is registered.
     self: address && { name: self, address: { ...address }, meta: { ...meta } },
     peers: [],
     error: new RollcallError('timeout', `${clientOptions.url} has not responded yet.`),
+    drain: () => (draining ??= drain()),
     leave: () => (leaving ??= leave()),
   }
 
   async function register(own: Omit<Registration, 'status'>, { signal }: RequestOptions): Promise<Registered> {
     try {
-      const registered = await client.register({ ...own, ...traits }, { signal, members: true, since: last })
+      const registration = { ...own, ...traits, ...(draining && DRAINING) }
+      registered = await client.register(registration, { signal, members: true, since: last })
       // The list is absent if a proxy has dropped the Prefer header, or if the token may not read it.
       receive(registered.listing ?? (await client.members({ signal })))
       return registered
@@ -178,7 +192,27 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
     if (!running.signal.aborted) await logFailure(() => onChange?.(peers, change), log, 'the onChange handler failed')
   }
 
+  async function drain(): Promise<void> {
+    // Nobody calls a gateway.
+    if (address === undefined || leaving !== undefined) return await cluster.leave()
+    renewing.abort()
+    const known = { ttlMs: lease.grantedMs(), listing: last }
+    const isTold = await waitForPeers({ ...known, renew, clock: foreground, log, signal: running.signal })
+    if (!isTold && leaving === undefined)
+      log.warn({}, 'cannot announce the drain, so peers may still call this service')
+    const left = cluster.leave()
+    // To wait for a function that is down would only delay the stop.
+    if (retryAfterMs === undefined) await left
+  }
+
+  async function renew(signal: AbortSignal): Promise<Registered | undefined> {
+    registered = undefined
+    await lease.announce(signal)
+    return registered
+  }
+
   async function leave(): Promise<void> {
+    renewing.abort()
     running.abort()
     try {
       const deadline = { ms: LEAVE_MS, clock: foreground, expected: 'the discovery function' }
@@ -190,7 +224,7 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
     }
   }
 
-  void lease.keep(running.signal)
+  void lease.keep(renewing.signal)
   await started
   return cluster
 }

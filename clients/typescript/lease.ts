@@ -76,6 +76,11 @@ const RETRY_PART = 2
 // However long the lease is, a node registers within this time once it can.
 const MAX_RETRY_MS = 10_000
 
+/** The longest time between two renewals of a node that does not spread its first one, in ms. */
+export function renewalGapMs(ttlMs = TTL_MS): number {
+  return LATEST * ttlMs
+}
+
 /** Cuts Retry-After short, but only while that can still save the lease: without one, a healthy node is removed. */
 export function limitRetryAfter(
   retryAfterMs: number,

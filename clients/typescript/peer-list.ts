@@ -96,10 +96,14 @@ export function withListed(
 
 /** Whether the sources that decide for a peer have made a complete lookup within the last `ms`. */
 function hasLookupWithin(listing: PeerListing, { id }: TrackedPeer, ms: number): boolean {
-  // The failure of another source must keep no dead peer. A function before 0.6.0 does not mark a renamed registry.
-  const registry = listing.sources.find(({ source, kind = source }) => kind === 'registry') ?? listing
-  const { outcome, ageMs } = id === undefined ? listing : registry
+  // The failure of another source must keep no dead peer.
+  const { outcome, ageMs } = id === undefined ? listing : (registryIn(listing) ?? listing)
   return outcome === 'complete' && ageMs < ms
+}
+
+/** The registry among the sources of a response. A function before 0.6.0 does not mark one that is renamed. */
+export function registryIn({ sources }: PeerListing): Listing['sources'][number] | undefined {
+  return sources.find(({ source, kind = source }) => kind === 'registry')
 }
 
 /** The peers of one list that the other does not have. */

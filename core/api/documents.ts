@@ -55,6 +55,8 @@ export const registeredDocumentSchema = z.object({
   /** The lease TTL in ms. Renew the lease every third of that time. */
   ttlMs: z.number(),
   revision: z.string(),
+  /** For a registration with `draining`: whether the node may stop, because no member still calls it. */
+  drained: z.optional(z.boolean()),
   /** Set if `members` has only the entries that have changed since this revision, which the request has named. */
   since: z.optional(z.string()),
   /** With `since`: the names that are no longer listed. */

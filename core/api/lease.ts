@@ -39,6 +39,8 @@ export interface Claim {
   readonly connectionless?: boolean | undefined
   /** The node only calls the others. It holds a lease, but no list has it. */
   readonly gateway?: boolean | undefined
+  /** The node is about to stop, and renews as `leaving` until the others know that. */
+  readonly draining?: boolean | undefined
   /** The same for all worker processes of one service: see workers.ts. */
   readonly workerGroup?: string | undefined
 }
@@ -122,6 +124,8 @@ export function claim(given: Claim, current: Lease | undefined, at: RegistryInst
   const held = alive?.left ? undefined : alive
   const isReplaced = status === 'replaced'
   if (held && isReplaced && !areComparable(held.member.id, id)) return { ttlMs }
+  // A node that drains must not take the name back from its successor.
+  if (held && given.draining && held.member.id !== id) return { ttlMs }
   if (held?.ttlMs === ttlMs && isRedundant(given, held, at)) return { ttlMs }
 
   const own = { id, at: at.now, ttlMs, hasPeers: hasPeers(report) }

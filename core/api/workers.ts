@@ -59,6 +59,14 @@ export function releaseWithWorkers(
   return { ttlMs: current.ttlMs, write: { lease: { ...current, member, workers }, clock: at.clock } }
 }
 
+/** The ids of the processes that may be running under a lease's name. */
+export function processIdsOf({ left, member, claimants = [], workers = [] }: Lease): string[] {
+  if (left) return []
+  const holders = new Set([member, ...claimants].map(({ id }) => id))
+  for (const { group } of workers) holders.delete(group)
+  return [...holders, ...workers.filter(({ status }) => status !== 'left').map(({ id }) => id)]
+}
+
 function liveWorkers(lease: Lease | undefined, at: RegistryInstant): Worker[] {
   return lease?.workers?.filter((worker) => remainingMs(worker, at) > 0) ?? []
 }

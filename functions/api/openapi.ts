@@ -80,7 +80,7 @@ export function openapiDocument(): object {
         put: {
           operationId: 'register',
           summary: 'Registers a node or renews its lease. Renew the lease every third of ttlMs.',
-          description: LIMITS.registry,
+          description: `${LIMITS.registry} ${DRAINING}`,
           parameters: [
             TOPOLOGY,
             NODE,
@@ -287,6 +287,8 @@ const MEMBER_LINES =
   'First "outcome complete", "outcome partial" or "outcome failed", then "skipped COUNT" if names with shell syntax were skipped, then "member NODE STATUS [ID]" for each other member.'
 const PLAN_LINES =
   '"formed yes" or "formed no"; "source ID OUTCOME [CODE]"; "skipped COUNT": entries that are outside hosts, or whose name the caller cannot use (an Erlang node gets only Erlang node names, any other caller only names without shell syntax); "outside [HOST]": hosts does not allow this host of the caller, so no node dials it and minPeers is at least 1; "wildcard PATTERN": an entry for hosts that would allow that host, if its domain is private or it has no dot; "connect NODE REASON [HOST:PORT]"; "disconnect NODE REASON"; "leave", which overrides both; "peers [NODE...]": all members that the caller should be connected to, whether or not it is, for use while it gets no plan; "policy MINPEERS RECONNECT": minPeers or "-" if it is unset, then "yes" or "no" for reconnect; "lag MS": how long a deploy can explain that a listed node is away; "delisted NODE...": those of the peers and the caller that the sources do not list, if all are complete; "dropped NODE...": unlisted peers that have gone, unless a dial finds them running; "left NODE...": known members that are listed as leaving or have sent a leave notice; "revision REVISION": a hash of the responses of the sources and the rules of the topology, to compare with that of a renewal; "rest MS BACKOFF [NODE...]": a caller that redials these nodes at least every BACKOFF ms needs no plan for MS, unless the revision or a connection to a member changes; "recheck MS": request the next plan after that time, or when something changes; finally "state JSON". If the last line has no line break, the response is truncated: ignore it.'
+const DRAINING =
+  'A service that is about to stop renews with status: leaving and draining: true. It then takes the lease from no other id, and the response has drained: true once every other process has confirmed that on its WebSocket, or another one serves its address.'
 const SOCKET_MESSAGES =
   'A message is a line of JSON and a body. The function sends {ticket} with the changes since the given revision, and then {} with each further change, both as a members document. The member renews with {ticket, query, headers} and the body of its PUT, and gets {ticket, status, headers} with the response. It confirms a change that has a leaving member, or has removed a peer, with {revision}.'
 const WAIT = {

@@ -5,7 +5,7 @@ import { waitAtMost } from '../../runtime/with-timeout.ts'
 import type { CachedSource } from '../cache/cached-source.ts'
 import { DEADLINE_MS, type WaitingRequest } from '../cache/deadline.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
-import type { Stores } from '../stores/store.ts'
+import { IS_SHARED, type Stores } from '../stores/store.ts'
 import { keepAlive, type RequestContext } from './context.ts'
 import type { PlanRequest } from './plan-request.ts'
 
@@ -24,14 +24,6 @@ export interface Refresh {
   readonly unread: CachedSource | undefined
 }
 
-// The other stores have one writer, whose cache gets each registration.
-const IS_SHARED: Record<keyof Stores, boolean> = {
-  memory: false,
-  sqlite: false,
-  'durable-object': false,
-  dynamodb: true,
-  postgres: true,
-}
 // A slower store cannot register a node either, which takes a read and a write.
 const REREAD_MS = DEADLINE_MS / 2
 

@@ -1,6 +1,7 @@
 // `PUT` and `DELETE` on a member: a node registers, renews its lease and deregisters. A change goes to the store first and then straight into
 // the cache, so the response and all open long polls see it without another query.
 import * as z from 'zod/mini'
+import type { Claim } from '../../core/api/lease.ts'
 import { MAX_REGISTRATION_BYTES } from '../../core/api/limits.ts'
 import { LIVE_HEADER } from '../../core/api/live.ts'
 import { memberSchema } from '../../core/model/member-schema.ts'
@@ -26,6 +27,7 @@ import { planRevisionOf } from '../cache/plan-revision.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import { problem, type Reply } from '../http/problem.ts'
 import type { FairQueue } from '../http/rate-limit.ts'
+import { isDrainConfirmed } from '../live/drain.ts'
 import type { Sockets } from '../live/sockets.ts'
 import type { RegisteredNode, Registry, RegistryContext } from '../registry/registry.ts'
 import { lineOf, PLAIN, prefersText } from '../http/plain-text.ts'
@@ -47,9 +49,13 @@ export interface RegistryParts {
 }
 
 /** The change that a request asks for. */
-type Write = (registry: Registry) => Promise<RegisteredNode>
+interface Change {
+  readonly write: (registry: Registry) => Promise<RegisteredNode>
+  /** Set for the renewal of a service that drains. */
+  readonly draining?: Pick<Claim, 'node' | 'address'> | undefined
+}
 
-type Grant = Omit<RegisteredNode, 'update'>
+type Grant = Omit<RegisteredNode, 'update'> & { readonly drained?: boolean | undefined }
 
 // Each start of a node makes a new id. These characters need no escaping in a log or a query string.
 const idSchema = z
@@ -66,13 +72,14 @@ export const registrationSchema = z.object({
   meta: memberSchema.shape.meta,
   connectionless: z.optional(z.boolean()),
   gateway: z.optional(z.boolean()),
+  draining: z.optional(z.boolean()),
   workerGroup: z.optional(idSchema),
   /** It is validated separately, so that a bad one does not cost the node its lease. */
   report: z.optional(z.unknown()),
 })
 
 const BODY = {
-  shape: '{ id, ttlMs?, status?, address?, meta?, connectionless?, gateway?, workerGroup?, report? }',
+  shape: '{ id, ttlMs?, status?, address?, meta?, connectionless?, gateway?, draining?, workerGroup?, report? }',
   maxBytes: MAX_BODY_BYTES,
   without: { key: 'report', maxBytes: MAX_REGISTRATION_BYTES },
   schema: registrationSchema,
@@ -106,12 +113,12 @@ export function createRegistryRoutes(parts: RegistryParts) {
   async function change(
     c: RequestContext,
     { caller, cache }: Authorized,
-    readRequest: (node: NodeName) => Promise<Write>,
+    readRequest: (node: NodeName) => Promise<Change>,
   ): Promise<Reply> {
     const registry = registryOf(cache, parts)
     const node = nodeParam(c)
     authorize(caller, { verb: 'register', node })
-    const write = await readRequest(node)
+    const { write, draining } = await readRequest(node)
     const startedAt = now()
     const grant = await awaitWrite(cache, registry.id, write(registry))
     const { ttlMs } = grant
@@ -120,9 +127,12 @@ export function createRegistryRoutes(parts: RegistryParts) {
     if (isText && c.req.query('revision') !== 'true') return ok(lineOf('ttl', String(ttlMs)), { ...UNCACHED, ...PLAIN })
     await refreshed(c, cache, { spentMs: Math.max(0, now() - startedAt) })
     if (isText) return leaseWithRevision(grant, cache)
+    const changeLog = changeLogs.get(cache.topology)
+    const drained = draining && isDrainConfirmed(draining, { cache, registry, changeLog, sockets })
+    const result = { ...grant, drained }
     // A server may ignore a preference (RFC 7240, section 2), and this one must not replace the `read` scope.
-    if (preferredReturn(c) === 'representation' && caller.verbs.includes('read')) return withMembers(c, cache, grant)
-    return ok(JSON.stringify({ ...grant, revision: current(cache).snapshot.revision }), UNCACHED)
+    if (preferredReturn(c) === 'representation' && caller.verbs.includes('read')) return withMembers(c, cache, result)
+    return ok(JSON.stringify({ ...result, revision: current(cache).snapshot.revision }), UNCACHED)
   }
 
   /** The grant with the members, or with only their changes if this instance knows the revision in `?since=`. */
@@ -148,17 +158,18 @@ export function createRegistryRoutes(parts: RegistryParts) {
         const waitInQueue = (bytes: number) => enqueue(caller, bytes)
         const given = await readJsonBody(c.req.raw, { shortcuts: c.env?.shortcuts, waitInQueue, ...BODY })
         const report = readReport(given.report, { topology: cache.topology, node }, log)
-        return async (registry) => {
+        async function write(registry: Registry): Promise<RegisteredNode> {
           const registered = await registry.claim({ ...given, node, report, by: caller.name }, caller.maxNodes)
           counters?.registered(cache, node, report)
           return registered
         }
+        return { write, draining: given.draining ? { node, address: given.address } : undefined }
       }),
 
     leave: (c: RequestContext, authorized: Authorized) =>
       change(c, authorized, async (node) => {
         const id = idParam(c)
-        return (registry) => registry.release({ node, id })
+        return { write: (registry) => registry.release({ node, id }) }
       }),
   }
 }

@@ -10,6 +10,8 @@ import type { MembersSnapshot } from './snapshot.ts'
 export interface ChangeLog {
   /** The members document with only the changes, as JSON. Undefined if `since` is unknown. */
   render(snapshot: MembersSnapshot, since: string | undefined, time: number): string | undefined
+  /** The known revisions in which a node has the same entry as now. */
+  revisionsWith(snapshot: MembersSnapshot, node: NodeName): ReadonlySet<string | undefined>
 }
 
 /** A revision, with the names whose entries differ from those of the revision before. */
@@ -45,6 +47,12 @@ export function createChangeLog(): ChangeLog {
       const changed = names.flatMap((node) => memberNamed(snapshot.members, node) ?? [])
       const gone = names.filter((node) => memberNamed(snapshot.members, node) === undefined)
       return withFields({ since, gone }, snapshot.only(changed).render(time))
+    },
+
+    revisionsWith(snapshot, node) {
+      record(snapshot)
+      const lastChange = steps.findLastIndex(({ names }) => names.includes(node))
+      return new Set(steps.slice(Math.max(0, lastChange)).map(({ revision }) => revision))
     },
   }
 }

@@ -1,6 +1,7 @@
 // The reports and duplicate names in a registry's leases, so that the health needs no read of its own from the store.
 import { type Duplicate, duplicateOf } from '../../core/health/claimants.ts'
 import { claimantsOf, type Lease } from '../../core/api/lease.ts'
+import { processIdsOf } from '../../core/api/workers.ts'
 import type { KeptReport } from '../../core/health/health.ts'
 import { isLate } from '../../core/health/report.ts'
 
@@ -9,6 +10,7 @@ export interface LeaseReports {
   readonly reportOf: (node: string) => KeptReport | undefined
   readonly duplicateOf: (node: string, now: number) => Duplicate | undefined
   readonly isConnectionless: (node: string) => boolean
+  readonly processIdsOf: (node: string) => string[] | undefined
   written(lease: Lease): void
   /** Starts a read of the store. Call the result with the leases that it has returned. */
   reread(): (leases: readonly Lease[]) => void
@@ -30,6 +32,11 @@ export function createLeaseReports(intervalMs: () => number): LeaseReports {
     duplicateOf(node, now) {
       const lease = known.get(node)?.lease
       return lease?.claimants && duplicateOf(claimantsOf(lease, now))
+    },
+
+    processIdsOf(node) {
+      const lease = known.get(node)?.lease
+      return lease && processIdsOf(lease)
     },
 
     isConnectionless: (node) => known.get(node)?.lease.connectionless === true,

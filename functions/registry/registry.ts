@@ -24,7 +24,7 @@ import { problem } from '../http/problem.ts'
 import { createLeaseLog } from './lease-log.ts'
 import { createLeaseReports } from './lease-reports.ts'
 import { type TokenUse, createQuota } from './quota.ts'
-import type { Decide, LeaseStore, StoreOptions, Stores } from '../stores/store.ts'
+import { type Decide, IS_SHARED, type LeaseStore, type StoreOptions, type Stores } from '../stores/store.ts'
 import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
 
 /** The registry of one topology. Nodes register here themselves, and its source lists them. */
@@ -34,12 +34,16 @@ export interface Registry {
   readonly source: Source<unknown>
   /** The longest lease that it grants, in ms. */
   readonly ttlMs: number
+  /** Whether other instances may write to its store. */
+  readonly isShared: boolean
   /** The times of each registered node, as this instance has last read or written them. */
   readonly leases: ReadonlyMap<string, Pick<Member, 'since' | 'ends'>>
   /** The report in a node's lease, as this instance has last read or written it. */
   readonly reportOf: (node: string) => KeptReport | undefined
   /** Set if several running nodes have this name. */
   readonly duplicateOf: (node: string) => Duplicate | undefined
+  /** The ids of the processes that may be running under a name. Undefined if this instance has not seen its lease. */
+  readonly processIdsOf: (node: string) => string[] | undefined
   /** Whether a node has a lease, and has declared in it that it keeps no connections. */
   readonly isConnectionless: (node: string) => boolean
   /**
@@ -198,9 +202,11 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   return {
     id: entry.id,
     ttlMs,
+    isShared: IS_SHARED[store],
     leases: times,
     reportOf: reports.reportOf,
     duplicateOf: (node) => reports.duplicateOf(node, now()),
+    processIdsOf: reports.processIdsOf,
     isConnectionless: (node) => times.has(node) && reports.isConnectionless(node),
     source: {
       options: registryOptionsSchema,
