@@ -39,7 +39,7 @@ export function createLiveTransport({ id, onPush, onUnavailable, clock, signal }
   let socket: WebSocket | undefined
   let ticket: string | undefined
   let settle: ((response?: Response) => void) | undefined
-  // The pushes that have followed a response. They are newer, so they wait until it has been handled.
+  // The pushes that arrive during a renewal. They may be newer than its response, so they are applied after it.
   let held: string[] | undefined
   let offer: { url: URL; headers: RequestHeaders } | undefined
   // The sockets since one has last carried a renewal, and the offers to skip before the next.
@@ -49,7 +49,7 @@ export function createLiveTransport({ id, onPush, onUnavailable, clock, signal }
 
   function close(): void {
     const closing = socket
-    socket = ticket = undefined
+    socket = ticket = held = undefined
     closing?.close()
     settle?.()
   }
@@ -63,7 +63,6 @@ export function createLiveTransport({ id, onPush, onUnavailable, clock, signal }
     const { head, body } = splitMessage(message)
     ticket = head.ticket ?? ticket
     if (head.status === undefined) return held ? void held.push(body) : deliver(body)
-    held = []
     attempts = skips = 0
     settle?.(responseOf(head, body))
   }
@@ -94,6 +93,7 @@ export function createLiveTransport({ id, onPush, onUnavailable, clock, signal }
   /** Undefined if the socket is not open, or does not respond. */
   async function ask(head: MessageHead, request: RequestInit): Promise<Response | undefined> {
     if (ticket === undefined) return undefined
+    held = []
     socket?.send(messageOf({ ...head, ticket }, request.body as string))
     return await withTimeout({ ms: RESPONSE_MS, clock, signal: request.signal ?? undefined }, (limit) => {
       return new Promise<Response | undefined>((resolve) => {

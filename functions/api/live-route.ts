@@ -13,11 +13,11 @@ const NO_SOCKET =
 /** Creates the handler of the route, and starts to push the changes of each topology with a registry. */
 export function createLiveRoute(parts: RegistryParts): TopologyHandler {
   const { caches, changeLogs, sockets, refreshed, current } = parts
-  const { now, log } = parts.context
+  const { log } = parts.context
   const pushes = new Map<TopologyCache, StartPushes>()
   for (const cache of caches) {
     const changeLog = changeLogs.get(cache.topology)
-    if (sockets && changeLog) pushes.set(cache, pushChanges(cache, { sockets, changeLog, now }))
+    if (sockets && changeLog) pushes.set(cache, pushChanges(cache, changeLog, sockets))
   }
 
   return async (c, { caller, cache }) => {

@@ -8,38 +8,39 @@ import type { Sockets } from './sockets.ts'
 /** Returns the first message's document for a new socket, whose member has the list at `since`. */
 export type StartPushes = (snapshot: MembersSnapshot, since: string | undefined) => string
 
-interface PushParts {
-  readonly sockets: Sockets
-  readonly changeLog: ChangeLog
-  readonly now: () => number
-}
-
 // The pause grows with the number of sockets: it is half a second for 1,000.
 const MESSAGES_PER_SECOND = 2_000
 
 /** Starts to push the changes of a topology. It sets no timer at rest, so that a Durable Object can hibernate. */
-export function pushChanges(cache: TopologyCache, { sockets, changeLog, now }: PushParts): StartPushes {
+export function pushChanges(cache: TopologyCache, changeLog: ChangeLog, sockets: Sockets): StartPushes {
   const { topology } = cache
+  const { clock } = sockets
   // All sockets have this revision, or a later one. It is unknown after hibernation, so they then get the whole list.
   let pushed: string | undefined
-  let timer: ReturnType<typeof setTimeout> | undefined
+  let isPushing = false
 
   function changesSince(snapshot: MembersSnapshot, since: string | undefined): string {
-    return changeLog.render(snapshot, since, now()) ?? snapshot.render(now())
+    return changeLog.render(snapshot, since, clock.now()) ?? snapshot.render(clock.now())
   }
 
-  function push(): void {
-    timer = undefined
-    sockets.closeExpired()
-    const snapshot = cache.snapshot()
-    if (snapshot === undefined || snapshot.revision === pushed) return
-    sockets.push(topology, changesSince(snapshot, pushed))
-    pushed = snapshot.revision
-    timer = setTimeout(push, (1_000 * sockets.count(topology)) / MESSAGES_PER_SECOND)
+  async function pushUntilCurrent(): Promise<void> {
+    isPushing = true
+    const { signal } = new AbortController()
+    // The request that has made the change gets its response first.
+    await clock.sleep(1, signal)
+    for (;;) {
+      sockets.closeExpired()
+      const snapshot = cache.snapshot()
+      if (snapshot === undefined || snapshot.revision === pushed) break
+      sockets.push(topology, changesSince(snapshot, pushed))
+      pushed = snapshot.revision
+      await clock.sleep((1_000 * sockets.count(topology)) / MESSAGES_PER_SECOND, signal)
+    }
+    isPushing = false
   }
 
   cache.onAnswer(() => {
-    if (sockets.count(topology) > 0) timer ??= setTimeout(push)
+    if (!isPushing && sockets.count(topology) > 0) void pushUntilCurrent()
   })
 
   return (snapshot, since) => {

@@ -1,6 +1,7 @@
 // The open WebSockets of an app, and the messages that members send over them: see core/api/live.ts. A host adapts its
 // own sockets, and tells this file of their messages and their end.
 import { LIVE_HEADER, type MessageHead, messageOf, splitMessage } from '../../core/api/live.ts'
+import { type Clock, systemClock } from '../../runtime/clock.ts'
 
 /** A socket of the host. It is a subset of a Durable Object's hibernating WebSocket. */
 export interface HostSocket {
@@ -38,6 +39,7 @@ export interface SocketBindings {
 
 /** The open sockets of an app. */
 export interface Sockets {
+  readonly clock: Clock
   count(topology: string): number
   /** Takes a new socket, whose member has the list at `revision`, and sends it the changes since. */
   open(socket: HostSocket, holder: Holder, first: { revision: string | undefined; changes: string }): void
@@ -76,7 +78,7 @@ export function processKey(node: string, id: string): string {
 }
 
 /** Creates an empty set of sockets. `serve` is the app's `fetch`. */
-export function createSockets(serve: Serve, now: () => number = Date.now): Sockets {
+export function createSockets(serve: Serve, clock: Clock = systemClock): Sockets {
   const connections = new Map<HostSocket, Connection>()
   const topologies = new Map<string, Map<string, Connection>>()
   let isClosed = false
@@ -112,7 +114,7 @@ export function createSockets(serve: Serve, now: () => number = Date.now): Socke
   /** Sends a message with a new ticket, after the token has been checked. */
   function grant(connection: Connection, head: MessageHead, body: string): void {
     const ticket = crypto.randomUUID()
-    connection.attachment = { ...connection.attachment, ticket, until: now() + connection.attachment.ttlMs }
+    connection.attachment = { ...connection.attachment, ticket, until: clock.now() + connection.attachment.ttlMs }
     connection.socket.serializeAttachment?.(connection.attachment)
     send(connection, messageOf({ ...head, ticket }, body))
   }
@@ -130,6 +132,7 @@ export function createSockets(serve: Serve, now: () => number = Date.now): Socke
   }
 
   return {
+    clock,
     count: (topology) => topologies.get(topology)?.size ?? 0,
     revisionOf: (topology, key) => topologies.get(topology)?.get(key)?.revision,
     restore: (socket, attachment) => void add(socket, attachment),
@@ -166,7 +169,7 @@ export function createSockets(serve: Serve, now: () => number = Date.now): Socke
     },
 
     closeExpired() {
-      const time = now()
+      const time = clock.now()
       for (const { socket, attachment } of connections.values()) if (attachment.until < time) close(socket)
     },
 
