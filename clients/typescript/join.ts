@@ -1,22 +1,21 @@
 // `join` keeps a JavaScript service registered, and its list of peers current. The lease keeper (lease.ts) decides when
-// to renew. Each renewal returns what has changed, and with `live`, live.ts brings the changes in between. peer-list.ts
-// decides what they mean for the list.
+// to renew. Each renewal returns what has changed, and with `live`, live.ts brings the changes in between. peer-view.ts
+// applies them to the list, and drain.ts decides when the service may stop.
 import type { Added } from '../../core/common/added.ts'
-import { AnyCodeError, describeError, RollcallError } from '../../core/common/error.ts'
+import { describeError, RollcallError } from '../../core/common/error.ts'
 import { printable } from '../../core/common/excerpt.ts'
 import { MAX_REGISTRATION_BYTES } from '../../core/api/limits.ts'
-import { describeOutsideHosts, findOutside } from '../../core/model/outside-hosts.ts'
 import { backgroundClock } from '../../runtime/clock.ts'
 import { guardClock, guardLog, logFailure } from '../../runtime/guards.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
-import { createClient, type Listing, type Registered, type Registration, type RequestOptions } from './client.ts'
+import { createClient, type Registered, type Registration, type RequestOptions } from './client.ts'
 import { clientOptionsOf, identityOf, type JoinOptions, unknownOptionsOf } from './join-options.ts'
 import { waitForPeers } from './drain.ts'
 import { createLeaseKeeper } from './lease.ts'
 import { createLiveTransport, type LiveTransport } from './live.ts'
-import { parsePush } from './members-document.ts'
-import { nextPeers, type Peer, type PeerChange, peersMissingFrom, type TrackedPeer, withListed } from './peer-list.ts'
+import type { Peer, PeerChange } from './peer-list.ts'
+import { type ClusterState, createPeerView } from './peer-view.ts'
 import { workerGroupOf } from './worker-group.ts'
 
 /** A service's view of its cluster. */
@@ -109,16 +108,10 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
   const started = foreground.sleep(START_MS, starting.signal)
   // A handler may use the result of `join`, so it waits until the caller has that.
   const returned = started.then(() => foreground.sleep(1, running.signal))
-  let tracked: TrackedPeer[] = []
-  let last: Listing | undefined
-  let warnings: string[] = []
-  // The Retry-After of the last request, or 0, if that request has failed.
-  let retryAfterMs: number | undefined
-  let recoversAt = -Infinity
   let draining: Promise<void> | undefined
   let leaving: Promise<void> | undefined
   let registered: Registered | undefined
-  const cluster: { -readonly [Key in keyof Cluster]: Cluster[Key] } = {
+  const cluster: ClusterState & Cluster = {
     // A copy, so that the program cannot change what is registered.
     self: address && { name: self, address: { ...address }, meta: { ...meta } },
     peers: [],
@@ -126,26 +119,27 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
     drain: () => (draining ??= drain()),
     leave: () => (leaving ??= leave()),
   }
+  const view = createPeerView(cluster, { self, clock, log, onChange: (peers, change) => void notify(peers, change) })
 
   async function register(own: Omit<Registration, 'status'>, { signal }: RequestOptions): Promise<Registered> {
     try {
       const registration = { ...own, ...traits, ...(draining && DRAINING) }
-      registered = await client.register(registration, { signal, members: true, since: last })
+      registered = await client.register(registration, { signal, members: true, since: view.listing() })
       // The list is absent if a proxy has dropped the Prefer header, or if the token may not read it.
-      receive(registered.listing ?? (await client.members({ signal })))
+      view.receive(registered.listing ?? (await client.members({ signal })))
+      starting.abort()
       return registered
     } catch (cause) {
       signal?.throwIfAborted()
-      const { code, message, ...details } = describeError(cause)
-      cluster.error = new AnyCodeError(code, message, { cause, ...details })
-      retryAfterMs = details.retryAfterMs ?? 0
+      view.fail(cause)
       throw cause
     } finally {
-      live?.resume(last?.revision)
+      live?.resume(view.listing()?.revision)
     }
   }
 
   function startLive(): LiveTransport | undefined {
+    const onPush = (text: string) => view.receivePush(text)
     if (!options.fetch) return createLiveTransport({ id, onPush, onUnavailable, clock, signal: running.signal })
     onUnavailable('a WebSocket would bypass the fetch option')
     return undefined
@@ -154,37 +148,6 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
   function onUnavailable(reason: string): void {
     if (!hasWarnedOfHttp) log.warn({}, `changes arrive with each renewal instead of live, because ${reason}`)
     hasWarnedOfHttp = true
-  }
-
-  function onPush(text: string): string | undefined {
-    const changes = parsePush(text)
-    if (changes === undefined) return undefined
-    const { removed } = update(withListed(tracked, changes, { self, now: clock.now() }))
-    const hasNotice = changes.members.some(({ status }) => status === 'leaving')
-    return hasNotice || removed.length > 0 ? changes.revision : undefined
-  }
-
-  function receive(listing: Listing): void {
-    const now = clock.now()
-    last = listing
-    // The peers may have got the same Retry-After just before the outage ended.
-    if (retryAfterMs !== undefined) recoversAt = now + retryAfterMs
-    retryAfterMs = undefined
-    cluster.error = sourceErrorOf(listing)
-    const current = warningsOf(listing, cluster.error)
-    for (const warning of current) if (!warnings.includes(warning)) log.warn({}, warning)
-    warnings = current
-    starting.abort()
-    update(nextPeers(tracked, listing, { self, now, isRecovering: now <= recoversAt }))
-  }
-
-  function update(next: TrackedPeer[]): PeerChange {
-    const change = { added: peersMissingFrom(tracked, next), removed: peersMissingFrom(next, tracked) }
-    tracked = next
-    if (change.added.length + change.removed.length === 0) return change
-    cluster.peers = tracked.map(({ peer }) => peer)
-    void notify([...cluster.peers], change)
-    return change
   }
 
   async function notify(peers: Peer[], change: PeerChange): Promise<void> {
@@ -196,13 +159,13 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
     // Nobody calls a gateway.
     if (address === undefined || leaving !== undefined) return await cluster.leave()
     renewing.abort()
-    const known = { ttlMs: lease.grantedMs(), listing: last }
+    const known = { ttlMs: lease.grantedMs(), listing: view.listing() }
     const isTold = await waitForPeers({ ...known, renew, clock: foreground, log, signal: running.signal })
     if (!isTold && leaving === undefined)
       log.warn({}, 'cannot announce the drain, so peers may still call this service')
     const left = cluster.leave()
     // To wait for a function that is down would only delay the stop.
-    if (retryAfterMs === undefined) await left
+    if (!view.isFailing()) await left
   }
 
   async function renew(signal: AbortSignal): Promise<Registered | undefined> {
@@ -234,18 +197,6 @@ function warnIfTooLarge(body: object, log: Log): void {
   const bytes = new TextEncoder().encode(JSON.stringify(body)).length
   if (bytes <= MAX_REGISTRATION_BYTES) return
   log.warn({}, `the registration has ${bytes} bytes, and the function accepts ${MAX_REGISTRATION_BYTES}: shorten meta`)
-}
-
-function sourceErrorOf({ sources }: Listing): RollcallError | undefined {
-  const { source, error } = sources.find((each) => each.error && each.error.code !== 'no_answer_yet') ?? {}
-  return error && new RollcallError('stale', `The discovery function's source ${source} is down: ${error.message}`)
-}
-
-function warningsOf({ members, hosts, warning }: Listing, error: Error | undefined): string[] {
-  const services = members.filter(({ status, address }) => status === 'up' && address !== undefined)
-  const outside = findOutside(services, hosts)
-  const all = [error?.message, warning, outside.length > 0 ? describeOutsideHosts(outside) : undefined]
-  return all.filter((each) => each !== undefined)
 }
 
 function print(fields: object, message: string): void {
