@@ -1,0 +1,174 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { messageOf, splitMessage } from '../../../core/api/live.ts'
+import { createSockets } from '../../../functions/live/sockets.ts'
+import { metrics } from '../../../functions/routes/metrics.ts'
+import { createManualClock } from '../../support/manual-clock.ts'
+import { authFor } from '../../support/serve-process.ts'
+import { MEMBERS, refusal, setUp } from '../registry/registry-app.ts'
+
+const [ALL] = authFor('all').map((entry) => ({ ...entry, topologies: '*', nodes: '*' }))
+const limited = (name, limits) => ({ ...ALL, ...authFor(name)[0], ...limits })
+const AUTH = [
+  ALL,
+  limited('reader', { verbs: ['read'] }),
+  limited('writer', { verbs: ['register'] }),
+  limited('other', { nodes: 'other@*' }),
+]
+const headersOf = (token) => ({ Authorization: `Bearer ${token}`, Prefer: 'return=representation' })
+
+function openFunction() {
+  const clock = createManualClock()
+  const sockets = createSockets((request, bindings) => app.fetch(request, bindings), clock)
+  const { app, put } = setUp({ sockets, auth: AUTH, now: clock.now, routes: { '/metrics': metrics } })
+
+  async function connect({ id = '1', headers = headersOf('all') } = {}) {
+    const socket = { messages: [], isClosed: false, renew, receive: (message) => sockets.receive(socket, message) }
+    socket.send = (message) => socket.messages.push(splitMessage(message))
+    socket.close = () => (socket.isClosed = true)
+    const acceptSocket = (use) => new Response(use(socket))
+    socket.response = await app.request(`${MEMBERS}/a@h/live?id=${id}`, { headers }, { acceptSocket })
+    return socket
+
+    async function renew(head = {}, body = '{"id":"1"}') {
+      const { ticket } = socket.messages.findLast((each) => each.head.ticket).head
+      await socket.receive(messageOf({ ticket, headers, ...head }, body))
+      return socket.messages.at(-1).head.status
+    }
+  }
+
+  return { app, clock, sockets, connect, change: (id) => put('b@h', { id }, headersOf('all')) }
+}
+
+describe('the upgrade', () => {
+  it('needs a token that may read, and register this node', async () => {
+    const { connect, sockets } = openFunction()
+    const refusals = {
+      unknown: 'unauthenticated',
+      reader: 'verb_forbidden',
+      writer: 'verb_forbidden',
+      other: 'node_forbidden',
+    }
+    for (const [token, code] of Object.entries(refusals)) {
+      const { response } = await connect({ headers: headersOf(token) })
+      assert.equal((await refusal(response))[1], code)
+    }
+    assert.equal(sockets.count('web'), 0)
+  })
+
+  it('needs a header that no web page can send', async () => {
+    const { response } = await openFunction().connect({ headers: { Authorization: 'Bearer all' } })
+    assert.deepEqual(await refusal(response), [404, 'not_found'])
+  })
+
+  it('replaces the earlier socket of the same process', async () => {
+    const { connect, app } = openFunction()
+    const all = [await connect(), await connect(), await connect({ id: '2' })]
+    assert.deepEqual(
+      all.map(({ isClosed }) => isClosed),
+      [true, false, false],
+    )
+    const text = await (await app.request('/metrics', { headers: headersOf('all') })).text()
+    assert.match(text, /^rollcall_function_sockets{topology="web"} 2$/m)
+  })
+
+  it('is refused beyond 20,000 sockets', async () => {
+    const { connect, sockets } = openFunction()
+    for (let key = 1; key < 20_000; key++) sockets.restore({ send() {} }, { topology: 'web', key, until: Infinity })
+    assert.equal((await connect()).response.status, 200)
+    assert.deepEqual(await refusal((await connect({ id: '2' })).response), [429, 'too_many_requests'])
+  })
+})
+
+describe('a socket', () => {
+  it('is closed after a renewal that HTTP would refuse, and gets the same error', async () => {
+    const { connect } = openFunction()
+    const large = JSON.stringify({ id: '1', padding: 'x'.repeat(4_096) })
+    const renewals = [
+      [401, { headers: headersOf('unknown') }],
+      [403, { headers: headersOf('other') }],
+      [413, {}, large],
+      [400, {}, 'rubbish'],
+      // This token may renew, but must get no changes.
+      [200, { headers: headersOf('writer') }],
+    ]
+    for (const [status, ...renewal] of renewals) {
+      const socket = await connect()
+      assert.deepEqual([await socket.renew(...renewal), socket.isClosed], [status, true])
+    }
+  })
+
+  it("counts toward its token's rate limit", async () => {
+    const socket = await openFunction().connect()
+    let renewals = 0
+    while ((await socket.renew()) === 200) renewals += socket.messages.splice(0, socket.messages.length - 1).length
+    assert.deepEqual([renewals, socket.messages.at(-1).head.status], [9_999, 429])
+  })
+
+  it('is closed after a message that is not expected', async () => {
+    const { connect } = openFunction()
+    for (const message of [
+      '',
+      'hello',
+      'null\n',
+      '7\n',
+      '{"revision":7}\n',
+      '{"ticket":"wrong"}\n{}',
+      new Uint8Array(9),
+    ]) {
+      const socket = await connect()
+      await socket.receive(message)
+      assert.ok(socket.isClosed, String(message))
+    }
+    const socket = await connect()
+    assert.deepEqual([await socket.renew({ headers: { 'a b': 1 } }), socket.isClosed], [undefined, true])
+  })
+
+  it('takes a message of 64 KiB, and is closed after a longer one', async () => {
+    const socket = await openFunction().connect()
+    const renew = (length) => socket.receive(messageOf({ revision: 'x' }).padEnd(length))
+    await renew(65_536)
+    assert.equal(socket.isClosed, false)
+    const other = await openFunction().connect()
+    await other.receive(messageOf({ revision: 'x' }).padEnd(65_537))
+    assert.equal(other.isClosed, true)
+  })
+
+  it('is closed if it confirms more than it was sent', async () => {
+    const socket = await openFunction().connect()
+    const states = []
+    for (const revision of 'ab') states.push(await socket.receive(messageOf({ revision })).then(() => socket.isClosed))
+    assert.deepEqual(states, [false, true])
+  })
+
+  it('is closed if it renews without having read the last response', async () => {
+    const socket = await openFunction().connect()
+    const { ticket } = socket.messages[0].head
+    assert.equal(await socket.renew({ ticket }), 200)
+    await socket.renew({ ticket })
+    assert.deepEqual([socket.messages.length, socket.isClosed], [2, true])
+  })
+
+  it('gets changes for one ttl after its last renewal', async () => {
+    const { connect, clock, change } = openFunction()
+    const socket = await connect()
+    for (const [ms, expected] of [
+      [29_000, [2, false]],
+      [1_001, [2, true]],
+    ]) {
+      await clock.advance(ms)
+      await change(String(ms))
+      await clock.advance(10)
+      assert.deepEqual([socket.messages.length, socket.isClosed], expected)
+    }
+  })
+
+  it('that fails in send does not keep the change from the others', async () => {
+    const { connect, clock, change } = openFunction()
+    const [broken, working] = [await connect(), await connect({ id: '2' })]
+    broken.send = () => assert.fail('closed')
+    await change('1')
+    await clock.advance(10)
+    assert.deepEqual([broken.isClosed, working.messages.length], [true, 2])
+  })
+})
