@@ -31,6 +31,7 @@ export interface MiddlewareOptions {
 }
 
 const REQUEST_ID = /^[\w.-]{1,64}$/
+const SOCKET_LOG_MS = 60_000
 
 /**
  * Creates the wrapper of each route. Every call gets a request id, a response (problem details after an error) and a
@@ -38,6 +39,18 @@ const REQUEST_ID = /^[\w.-]{1,64}$/
  */
 export function createMiddleware({ log, now, cors, compress, guard, onResponse }: MiddlewareOptions) {
   const vary = ['Accept', compress && 'Accept-Encoding', cors && 'Origin'].filter(Boolean).join(', ')
+  const socketLoggedAt = new Map<string | undefined, number>()
+
+  /**
+   * On Workers, to store a line costs more than a renewal over a socket does. But an operator who rotates a token must
+   * see that it is still in use, so each token gets one line a minute.
+   */
+  function isRepeatedOverSocket({ env, token }: RequestContext): boolean {
+    if (!(env as SocketBindings | undefined)?.isOverSocket) return false
+    if (Math.abs(now() - (socketLoggedAt.get(token) ?? -Infinity)) < SOCKET_LOG_MS) return true
+    socketLoggedAt.set(token, now())
+    return false
+  }
 
   return (handle: RouteHandler, route?: string) => async (c: RequestContext) => {
     const startedAt = now()
@@ -55,8 +68,7 @@ export function createMiddleware({ log, now, cors, compress, guard, onResponse }
     function respond({ status, headers, body }: Reply): Response {
       const { token } = c
       const path = c.req.path.slice(0, 256)
-      // On Workers, to store this line would cost more than a renewal over a socket does.
-      const level = status === 200 && (c.env as SocketBindings | undefined)?.isOverSocket ? 'debug' : levelOf(status)
+      const level = status === 200 && isRepeatedOverSocket(c) ? 'debug' : levelOf(status)
       log[level]({ id, method, path, status, ms: now() - startedAt, ...(token && { token }) }, 'request')
       onResponse(route ? `${method} ${route}` : 'other', status, c)
       const notice = status === 401 && missingTokenHeader(c.req)

@@ -11,8 +11,8 @@ export interface LiveApp {
   readonly sockets: Sockets
 }
 
-/** How much a member may leave unread. It is more than the longest list. */
-export const MAX_UNSENT_BYTES = 8 * 1024 * 1024
+// How much a member may leave unread. It is more than the longest list.
+const MAX_UNSENT_BYTES = 8 * 1024 * 1024
 const LIVE_ROUTE = /\/members\/[^/?]+\/live(\?|$)/
 // Stands for 101, which a `Response` cannot have.
 const ACCEPTED = 204

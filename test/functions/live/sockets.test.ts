@@ -20,7 +20,7 @@ const headersOf = (token) => ({ Authorization: `Bearer ${token}`, Prefer: 'retur
 function openFunction() {
   const clock = createManualClock()
   const sockets = createSockets((request, bindings) => app.fetch(request, bindings), clock)
-  const { app, put } = setUp({ sockets, auth: AUTH, now: clock.now, routes: { '/metrics': metrics } })
+  const { app, put, log } = setUp({ sockets, auth: AUTH, now: clock.now, routes: { '/metrics': metrics } })
 
   async function connect({ id = '1', headers = headersOf('all') } = {}) {
     const socket = { messages: [], isClosed: false, renew, receive: (message) => sockets.receive(socket, message) }
@@ -37,7 +37,7 @@ function openFunction() {
     }
   }
 
-  return { app, clock, sockets, connect, change: (id) => put('b@h', { id }, headersOf('all')) }
+  return { app, clock, log, sockets, connect, change: (id) => put('b@h', { id }, headersOf('all')) }
 }
 
 describe('the upgrade', () => {
@@ -147,6 +147,17 @@ describe('a socket', () => {
     assert.equal(await socket.renew({ ticket }), 200)
     await socket.renew({ ticket })
     assert.deepEqual([socket.messages.length, socket.isClosed], [2, true])
+  })
+
+  it('shows its token in the log once a minute, so that a rotation does not miss it', async () => {
+    const { connect, clock, log } = openFunction()
+    const socket = await connect()
+    for (let count = 0; count < 18; count++) await Promise.all([socket.renew(), clock.advance(10_000)])
+    const lines = log.lines.filter(({ level, message }) => level === 'info' && message === 'request')
+    assert.deepEqual(
+      lines.map(({ fields }) => fields.token),
+      ['all', 'all', 'all'],
+    )
   })
 
   it('gets changes for one ttl after its last renewal', async () => {
