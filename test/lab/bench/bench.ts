@@ -13,6 +13,7 @@ import { healthFigures } from './health.ts'
 import { httpFigures } from './http.ts'
 import { joinFigures } from './joins.ts'
 import { memberFigures } from './member.ts'
+import { membersFigures } from './members.ts'
 import { meshFigures } from './mesh.ts'
 import { planFigures } from './plan.ts'
 import { recoveryFigures } from './recovery.ts'
@@ -32,6 +33,7 @@ const parts: Record<string, (place: Place) => Promise<readonly (Figure | Skipped
   registry: registryFigures,
   writes: writeFigures,
   fleet: fleetFigures,
+  members: membersFigures,
   mesh: async (place) => [...(await meshFigures(place)), ...(await restFigures(place))],
   'controller-joins': joinFigures,
   'client-joins': clientJoinFigures,
@@ -56,7 +58,7 @@ ${Object.keys(parts).join(', ')}; all by default. --json prints one JSON documen
 client runs the client-* parts, and joins adds controller-joins to them.
 The variable ROUNDS sets the number of rounds in client-joins, client-mesh and recovery.
 SCENARIO limits recovery to the scenarios whose name contains it, and SETUP to such setups.
-CLUSTERS sets how many clusters recovery runs at once.
+CLUSTERS sets how many clusters recovery runs at once, and MEMBERS the size of the cluster in members.
 Ends with 1 when a part failed; an aim that was not met is no failure.
 With --check it also ends with 1 if a round of recovery exceeds guarantee 1, or if anything was skipped.
 `
