@@ -59,11 +59,22 @@ export function javascriptSteps(context: ServiceContext): { steps: Step[]; remar
       ...section('In your service, add these lines after it has started to listen:', [
         "import { join } from 'rollcall/client'",
         'const { ROLLCALL_URL: url, ROLLCALL_TOKEN: token, ROLLCALL_HOST: host, PORT: port } = process.env',
-        `export const cluster = await join({ url, token, topology: ${literal}, address: { host, port } })`,
+        `export const cluster = await join({ url, token, topology: ${literal}, address: { host, port }, live: true })`,
+        'async function stop() {',
+        '  await cluster.drain()',
+        '  // Close your server here, so that its running requests can finish.',
+        '  process.exit()',
+        '}',
+        "process.once('SIGTERM', stop).once('SIGINT', stop)",
       ]),
       'They need an ES module, so name the file .mjs. In CommonJS, use require, and call join in an async function.',
-      'cluster.peers lists the other services. In your shutdown handler, call await cluster.leave().',
+      'cluster.peers lists the other services. If you already have a shutdown handler, start it with the drain instead.',
     ],
+    section('A drain can take 18 s, so give the service 30 s to stop:', [
+      'Docker: --stop-timeout 30, or stop_grace_period: 30s in Compose',
+      'Kubernetes: terminationGracePeriodSeconds: 30, which is the default',
+      'PM2: --kill-timeout 30000',
+    ]),
   ]
   const remarks = [
     withRegistry.length === 0 &&

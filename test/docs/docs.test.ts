@@ -178,8 +178,13 @@ describe('the documents', () => {
     const file = join(directory, 'peers.mjs')
     await writeFile(file, blocks(page, 'js')[0].replace('rollcall/client', '../../../clients/typescript/index.ts'))
     t.mock.property(process, 'env', { ...process.env, ROLLCALL_URL: url, ROLLCALL_HOST: '10.0.0.9', PORT: '3000' })
+    const handlers = t.mock.method(process, 'once', () => process).mock
     const { cluster } = await import(pathToFileURL(file).href)
     await cluster.leave()
+    assert.deepEqual(
+      handlers.calls.map(({ arguments: [signal] }) => signal),
+      ['SIGTERM', 'SIGINT'],
+    )
     assert.deepEqual(cluster.peers, [{ name: 'app@10.0.0.2', address: { host: '10.0.0.2', port: 3000 }, meta: {} }])
     const listed = (await client.members()).members.map(({ node, status }) => `${node} ${status}`)
     assert.deepEqual(listed, ['app@10.0.0.2 up', 'service-3000@10.0.0.9 leaving'])

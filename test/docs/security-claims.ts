@@ -74,6 +74,26 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       test: 'test/functions/cache/long-poll.test.ts',
     },
   ],
+  WebSocket: [
+    {
+      text: '20,000 per topology and instance',
+      name: 'MAX_SOCKETS',
+      file: 'functions/live/sockets.ts',
+      test: 'test/functions/live/sockets.test.ts',
+    },
+    {
+      text: '64 KiB per message',
+      name: 'MAX_MESSAGE_BYTES',
+      file: 'functions/live/sockets.ts',
+      test: 'test/functions/live/sockets.test.ts',
+    },
+    {
+      text: '8 MiB unsent, on Node.js',
+      name: 'MAX_UNSENT_BYTES',
+      file: 'functions/server/websockets.ts',
+      test: 'test/functions/server/websockets.slow.test.ts',
+    },
+  ],
   'Health report': [
     {
       text: '10 missing peers, and as many silent ones',

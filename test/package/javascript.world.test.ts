@@ -25,17 +25,13 @@ const RUNTIMES = [
   [deno.program, 'run', '--allow-net', '--allow-env'],
   [join(oldestNode().bin, 'node')],
 ]
-// What a service has besides the printed lines. It prints each new state, and ends by itself after SIGTERM.
+// What a service has besides the printed lines. It prints each new state.
 const APPLICATION = `
 let last
-const timer = setInterval(() => {
+setInterval(() => {
   const state = JSON.stringify({ ports: cluster.peers.map(({ address }) => address.port), error: cluster.error?.code })
   if (state !== last) console.log((last = state))
-}, 50)
-process.once('SIGTERM', async () => {
-  clearInterval(timer)
-  await cluster.leave()
-})`
+}, 50)`
 
 const bin = dirname(process.execPath)
 const installed = await installPackage(bin)
@@ -48,7 +44,9 @@ async function createProject() {
   await shell(linesBelow(printed, 'Install rollcall').join('\n'), cwd)
   const lines = linesBelow(printed, 'In your service').join('\n')
   await writeFile(join(cwd, 'service.js'), lines + APPLICATION)
-  await writeFile(join(cwd, 'script.js'), `${lines}\nconsole.log(JSON.stringify({ error: cluster.error?.code }))`)
+  // A live service stays alive until it leaves.
+  const notLive = lines.replace(', live: true', '')
+  await writeFile(join(cwd, 'script.js'), `${notLive}\nconsole.log(JSON.stringify({ error: cluster.error?.code }))`)
   const directory = join(cwd, 'rollcall-worker')
   await installProject({ cwd: directory, bin })
   return { cwd, directory, printed }
@@ -70,12 +68,13 @@ function launch(t, [program, ...args], { cwd, ...variables }) {
   return Object.assign(service, { lines })
 }
 
-/** The way to the function, which counts the requests and can be cut. */
+/** The way to the function, which counts the requests and can be cut. Like a plain nginx, it drops `Upgrade`. */
 async function openRoute(t, target) {
   const route = { isDown: false, methods: [] }
   const { url } = await serveLoopback(t, (request, response) => {
-    const { method, headers } = request
-    route.methods.push(method)
+    const { method } = request
+    const { upgrade, connection: _, ...headers } = request.headers
+    route.methods.push(upgrade ?? method)
     if (route.isDown) {
       response.destroy()
       return
@@ -144,10 +143,12 @@ describe('JavaScript services that follow the printed steps', {
     const config = join(directory, 'rollcall.yaml')
     await appendFile(config, /^ {2}- \{ name: .*\n/m.exec(issued)[0])
     await deploy()
+    const stops = []
     for (const port of [7000, 7001, 7002]) {
       await fleet.start(port + RUNTIMES.length, token)
-      assert.deepEqual(await fleet.stop(port, 'SIGTERM'), [0, null])
+      stops.push(fleet.stop(port, 'SIGTERM'))
     }
+    for (const ending of await Promise.all(stops)) assert.deepEqual(ending, [0, null])
     await writeFile(config, (await readFile(config, 'utf8')).replace(/^.* name: agents,.*\n/m, ''))
     await deploy()
     assert.equal((await call(worker, oldToken)).status, 401)
@@ -165,10 +166,10 @@ describe('JavaScript services that follow the printed steps', {
     await until(check, isConnected, { intervalMs: 5_000 })
     await fleet.untilSettled()
     assert.deepEqual(fleet.dropped, [])
-    assert.deepEqual(new Set(route.methods), new Set(['PUT', 'DELETE']))
+    assert.deepEqual(new Set(route.methods), new Set(['PUT', 'websocket', 'DELETE']))
   })
 
-  it('start and then exit by themselves, without a url and with a function that is silent or refuses them', async (t) => {
+  it('start and then exit by themselves unless they are live, without a url and with a function that is silent or refuses them', async (t) => {
     const { cwd } = await project()
     const silent = await serveLoopback(t, () => {})
     const refusing = await serveLoopback(t, (_request, response) => response.writeHead(403).end())

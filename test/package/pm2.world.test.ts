@@ -22,7 +22,6 @@ import { appendFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 await once(createServer((_, response) => response.end()).listen(process.env.LISTEN, '127.0.0.1'), 'listening')
 ${LINES}
-process.once('SIGINT', () => cluster.leave().then(() => process.exit()))
 appendFileSync(process.env.JOINED, process.pid + '\\n')
 process.send('ready')`
 

@@ -280,7 +280,7 @@ describe('init beside a package.json', () => {
     it(`prints the lines of the JavaScript guide, and writes the same files, for ${host}`, async (t) => {
       const { output, files } = await init(t, SERVICE, { host })
       const [guide] = blocks(await readDocument('docs/guides/javascript.md'), 'js')
-      assert.deepEqual(linesBelow(output, 'In your service'), guide.trim().split(/\n */))
+      assert.deepEqual(linesBelow(output, 'In your service'), guide.trim().replaceAll(/^ {3}/gm, '').split('\n'))
       assert.doesNotMatch(output, /mix\.exs|RELEASE_|4369|Elixir|cookie|register option|needs a registry/)
       const without = await init(t, REGISTRY, { host })
       const withoutTokens = (all) => JSON.stringify(all).replaceAll(/sha256: \S+/g, '')
