@@ -87,7 +87,7 @@ export const START_FIRST: readonly string[] = [
   'test/clients/erlang/eunit.slow.test.ts',
   'test/released/released.test.ts',
   'test/lab/sim/{failures,many}.world.test.ts',
-  'test/package/{client-deploy,guides,javascript}.world.test.ts',
+  'test/package/{client-deploy,guides,javascript,live-deploys}.world.test.ts',
   'test/peers/erlang/cli/{cron,verdicts}.world.test.ts',
   'test/peers/erlang/{boot,client,controller,mesh,mistakes,sidecar}/*.world.test.ts',
   'test/peers/kubernetes/*.world.test.ts',

@@ -1,0 +1,175 @@
+// Real WebSockets to `rollcall serve` and workerd. The services' clock moves only when a test moves it, so a change
+// that they see in between was pushed. test/clients/typescript/live.test.ts has the faults that take minutes.
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { writeFile } from 'node:fs/promises'
+import { request } from 'node:http'
+import { dirname, join as joinPath } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { describe, it } from 'node:test'
+import { WebSocket } from 'ws'
+import { join } from '../../clients/typescript/index.ts'
+import { messageOf, splitMessage } from '../../core/api/live.ts'
+import { configOf, HOSTS, startHost, TOKEN } from '../lab/bench/registry-hosts.ts'
+import { createDirectory } from '../support/directory.ts'
+import { freePort } from '../support/free-ports.ts'
+import { createManualClock } from '../support/manual-clock.ts'
+import { COMMITS, missingCommit, unpackReleased } from '../support/released-source.ts'
+import { createMemoryLog } from '../support/scripted.ts'
+import { authFor } from '../support/serve-process.ts'
+import { soon, until } from '../support/until.ts'
+
+const HEADERS = { Authorization: `Bearer ${TOKEN}`, Prefer: 'return=representation' }
+const MEMBERS = '/v1/topologies/web/members'
+const NEEDS_0_6 = { skip: missingCommit(COMMITS['0.6.0']) }
+const releasedSource = async (t) => joinPath(dirname(await unpackReleased(t, COMMITS['0.6.0'])), '..')
+
+async function openHost(t, kind, options = {}) {
+  const directory = await createDirectory(t)
+  const port = await freePort()
+  const services = []
+  t.after(async () => {
+    await Promise.all(services.map(({ cluster }) => cluster.leave()))
+    await world.host.end()
+  })
+  const world = { host: await startHost(kind, { directory, port, ...options }), directory, restart, start, connect }
+  const { url } = world.host
+
+  async function restart(next = {}) {
+    await world.host.end()
+    world.host = await startHost(kind, { directory, port, ...next })
+  }
+
+  async function start(own, { joinWith = join, ...given } = {}) {
+    const service = { clock: createManualClock(), log: createMemoryLog() }
+    const address = { host: '10.0.0.1', port: own }
+    const cluster = await joinWith({ url, token: TOKEN, topology: 'web', address, live: true, ...service, ...given })
+    const ports = () => cluster.peers.map((peer) => peer.address.port).join()
+    const sees = (...wanted) => until(`${own} to list ${wanted.join()}`, () => ports() === wanted.join())
+    // The clock stops before a renewal could time out.
+    const renew = () => service.clock.advance(12_000)
+    services.push(Object.assign(service, { cluster, ports, sees, renew }))
+    return service
+  }
+
+  /** A socket of the test's own, after its first message. */
+  async function connect() {
+    const socket = new WebSocket(`${url.replace('http', 'ws')}${MEMBERS}/raw@h/live?id=1`, { headers: HEADERS })
+    t.after(() => socket.terminate())
+    const closed = new Promise((resolve) => socket.on('error', () => {}).on('close', resolve))
+    const [first] = await once(socket, 'message')
+    return { socket, closed: () => soon('the close', closed), ticket: splitMessage(String(first)).head.ticket }
+  }
+
+  return world
+}
+
+async function get(url, headers) {
+  const [response] = await once(request(url, { headers }).end(), 'response')
+  return { status: response.statusCode, body: await text(response) }
+}
+
+for (const kind of HOSTS) {
+  describe(`live services on ${kind}`, { concurrency: true }, () => {
+    it('see a start and a leave without a renewal, also after a restart of the function', async (t) => {
+      const { start, restart } = await openHost(t, kind)
+      const first = await start(1)
+      await start(2)
+      await first.sees(2)
+      await restart()
+      const third = await start(3)
+      assert.deepEqual([first.ports(), third.ports()], ['2', '1,2'])
+      await first.renew()
+      await first.sees(2, 3)
+      await third.cluster.leave()
+      await first.sees(2)
+      assert.deepEqual(first.log.lines, [])
+    })
+
+    it('work beside those of 0.6.0, and through an upgrade and a rollback', NEEDS_0_6, async (t) => {
+      const source = await releasedSource(t)
+      const { join: joinWith } = await import(joinPath(source, 'clients/typescript/index.ts'))
+      const { start, restart } = await openHost(t, kind, { source })
+      const [old, live] = [await start(1, { joinWith }), await start(2)]
+      for (const [port, next] of [
+        [3, {}],
+        [4, { source }],
+      ]) {
+        await restart(next)
+        const newcomer = await start(port)
+        for (const service of [old, live]) await service.renew()
+        await Promise.all([old.sees(2, port), live.sees(1, port)])
+        await newcomer.cluster.leave()
+        if (next.source) await live.renew()
+        await live.sees(1)
+      }
+      assert.match(live.log.lines.map(({ message }) => message).join('\n'), /^.* offers no WebSocket$/)
+    })
+
+    it('renew over a socket without compression, which is closed if they do not read the response', async (t) => {
+      const { socket, ticket, closed } = await (await openHost(t, kind)).connect()
+      const renewal = messageOf({ ticket, headers: HEADERS }, '{"id":"1"}')
+      socket.send(renewal)
+      const [response] = await once(socket, 'message')
+      assert.deepEqual([splitMessage(String(response)).head.status, socket.extensions], [200, ''])
+      socket.send(renewal)
+      await closed()
+    })
+
+    it('are not disturbed by rubbish on another socket', async (t) => {
+      const { start, connect } = await openHost(t, kind)
+      const first = await start(1)
+      for (const rubbish of ['hello', Buffer.alloc(9), 'x'.repeat(100_000)]) {
+        const { socket, closed } = await connect()
+        socket.send(rubbish)
+        await closed()
+      }
+      await start(2)
+      await first.sees(2)
+    })
+
+    it('get the reason for a refused upgrade, and other upgrades are served as before', async (t) => {
+      const { url } = (await openHost(t, kind)).host
+      const upgrade = { Connection: 'Upgrade', Upgrade: 'websocket', 'Sec-WebSocket-Version': '13' }
+      const refused = await get(`${url}${MEMBERS}/a@h/live?id=1`, upgrade)
+      assert.deepEqual([refused.status, JSON.parse(refused.body).code], [401, 'unauthenticated'])
+      for (const Upgrade of ['h2c', 'websocket']) {
+        assert.equal((await get(url + MEMBERS, { ...HEADERS, ...upgrade, Upgrade })).status, 200)
+      }
+    })
+  })
+}
+
+it('a Durable Object hibernates with open sockets, and then still pushes to them', async (t) => {
+  const { start, host } = await openHost(t, 'workerd')
+  const first = await start(1)
+  // Each attempt wakes the object, which workerd evicts after 10 idle seconds.
+  await until(
+    'an eviction',
+    async () => {
+      await first.renew()
+      return (await host.usage()).objectStarts > 1
+    },
+    { intervalMs: 13_000 },
+  )
+  await start(2)
+  await first.sees(2)
+  assert.deepEqual(first.log.lines, [])
+})
+
+it('a reload of serve closes the socket of a revoked token', async (t) => {
+  const { host, directory, connect } = await openHost(t, 'serve')
+  const { closed } = await connect()
+  await writeFile(joinPath(directory, 'rollcall.yaml'), configOf('sqlite', authFor('another')))
+  process.kill(host.pid, 'SIGHUP')
+  await closed()
+  assert.equal((await get(host.url + MEMBERS, HEADERS)).status, 401)
+})
+
+it('serve stops at SIGTERM although a socket is open', async (t) => {
+  const { host, connect } = await openHost(t, 'serve')
+  const { socket } = await connect()
+  socket.pause()
+  process.kill(host.pid, 'SIGTERM')
+  assert.deepEqual(await soon('the exit', once(host.process, 'exit')), [0, null])
+})
