@@ -110,8 +110,11 @@ export function createLiveTransport({ id, onPush, onUnavailable, clock, signal }
       const headers = request.headers as RequestHeaders
       const answer = await ask({ query: url.search, headers }, request)
       if (answer !== undefined) return answer
+      const isHalfOpen = ticket !== undefined
       close()
-      const response = await fetch(target, request)
+      const send = () => fetch(target, request)
+      // What has cut the socket may have cut the idle HTTP connection too. A second request gets a new one.
+      const response = await (isHalfOpen ? Promise.race([send(), send()]) : send())
       if (response.headers.has(LIVE_HEADER)) offer = { url, headers }
       else if (response.ok) onUnavailable('the discovery function offers no WebSocket')
       return response

@@ -105,8 +105,15 @@ describe('a drain', () => {
     const [peer] = await world.startAll(1)
     for (let port = 2; port < 14; port++) {
       const service = await world.start(port)
-      await world.clock.advance(port * 1_000)
+      // By then, its last socket has carried a renewal.
+      await world.clock.advance(12_000 + port * 1_000)
       world.linkOf(1).isHalfOpen = true
+      // Its idle HTTP connection is half-open too.
+      world.outage = (url, init) => {
+        if (!url.includes('service-1%40')) return world.fetch(url, init)
+        world.outage = undefined
+        return new Promise(() => {})
+      }
       await drainOf(world, service)
       assert.deepEqual(peer.ports(), [])
     }
