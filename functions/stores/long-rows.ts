@@ -38,8 +38,7 @@ export function longRowOf(lease: Lease): Row {
 
 /** The lease of a row after a restart. `clock` must have the last write that the rows show. */
 export function leaseOf({ grantedMs, ...lease }: Row, { clock, ttlMs }: StoredClock): Lease {
-  // An older version copies the field into a tombstone.
-  if (grantedMs === undefined || lease.left) return lease
+  if (grantedMs === undefined) return lease
   // The margin goes into the TTL, because the next restart would take a later renewal for the last write.
   return asRenewed({ ...lease, ttlMs: grantedMs + ttlMs / 10 }, clock.lastWriteAt, clock.extendedMs)
 }
