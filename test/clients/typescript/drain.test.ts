@@ -50,6 +50,8 @@ describe('a drain takes a second', () => {
     await world.start(3, { name: 'api' })
     assert.equal(await drainOf(world, old), 1)
     assert.deepEqual([peer.ports(), peer.removed], [[3], [2]])
+    const [{ status, address }] = (await world.client.members()).members
+    assert.deepEqual([status, address.port], ['up', 3])
   })
 })
 
@@ -78,6 +80,15 @@ describe('a drain takes 18 s', () => {
       assert.deepEqual(messagesOf(first), ['not every service has confirmed the drain, so it may take 18 s'])
     })
   }
+
+  it('if a successor has taken its name at another address, and a peer is not live', async (t) => {
+    const world = openLiveServices(t)
+    await world.startAll(1)
+    const old = await world.start(2, { name: 'api' })
+    await world.start(4, { live: false })
+    await world.start(3, { name: 'api' })
+    assert.equal(await drainOf(world, old), 18)
+  })
 
   it('while the registry is new, and may not know every service', async (t) => {
     const world = openLiveServices(t)

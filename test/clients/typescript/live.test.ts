@@ -2,7 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { buildApp } from '../../../functions/api/app.ts'
 import { authFor } from '../../support/serve-process.ts'
+import { until } from '../../support/until.ts'
 import { openLiveServices, PUSH_MS } from './live-services.ts'
+import { openServices } from './services.ts'
 
 const RENEWAL_MS = 12_000
 const messagesOf = ({ log }) => log.lines.map(({ message }) => message)
@@ -36,6 +38,42 @@ describe('a live service', () => {
     assert.deepEqual(first.ports(), [2, 9])
     await world.clock.advance(2 * RENEWAL_MS)
     assert.deepEqual(first.ports(), [2])
+  })
+
+  it('keeps the peers that pushes do not mention', async (t) => {
+    const world = openLiveServices(t)
+    const [first] = await world.startAll(1, 2)
+    for (let port = 10; port < 40; port++) {
+      await world.client.register({ node: 'busy@h', id: '1', meta: { port: String(port) } })
+      await world.clock.advance(1_000)
+    }
+    assert.deepEqual(first.removed, [])
+  })
+
+  it('sees a restart and a leave that share one push, also just after its renewal', async (t) => {
+    const world = openLiveServices(t)
+    const [first] = await world.startAll(1)
+    for (let port = 10; port < 22; port++) {
+      const own = { node: `n${port}@h`, address: { host: '10.0.0.1', port } }
+      await world.client.register({ ...own, id: 'old' })
+      await world.clock.advance(13_000)
+      await world.client.register({ ...own, id: 'new' })
+      await world.client.leave({ ...own, id: 'new' })
+      await world.clock.advance(PUSH_MS)
+      assert.deepEqual(first.ports(), [])
+    }
+  })
+
+  it('keeps its process alive also without a socket, unlike a service that is not live', async (t) => {
+    const world = openServices(t)
+    const timers = t.mock.method(globalThis, 'setTimeout').mock
+    const renewalTimer = () => timers.calls.find(({ arguments: [, ms] }) => ms > 9_000)?.result
+    for (const live of [true, false]) {
+      timers.resetCalls()
+      await world.start(1, { live, clock: undefined })
+      await until('the timer of the next renewal', () => renewalTimer() !== undefined)
+      assert.equal(renewalTimer().hasRef(), live)
+    }
   })
 
   it('does not let an older response undo a push', async (t) => {

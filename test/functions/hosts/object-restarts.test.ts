@@ -61,6 +61,12 @@ describe('a Durable Object that restarts for each request', () => {
     assert.equal(keys.filter((key) => key === '#clock').length, 4)
   })
 
+  it('writes no long row, whose lease each restart would lengthen', async (t) => {
+    const { run, queries } = setUp(t, { sources: [REGISTRY] })
+    await run(60)
+    assert.ok(!queries.calls.some(({ arguments: [, , row] }) => row?.includes('grantedMs')))
+  })
+
   it("keeps a source's interval, and its last response when it fails", async (t) => {
     const { call, run, list, count } = setUp(t, { sources: [REGISTRY, HTTP], interval: '1m' })
     await run(120)

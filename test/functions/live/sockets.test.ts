@@ -37,7 +37,7 @@ function openFunction() {
     }
   }
 
-  return { app, clock, log, sockets, connect, change: (id) => put('b@h', { id }, headersOf('all')) }
+  return { app, put, clock, log, sockets, connect, change: (id) => put('b@h', { id }, headersOf('all')) }
 }
 
 describe('the upgrade', () => {
@@ -158,6 +158,15 @@ describe('a socket', () => {
       lines.map(({ fields }) => fields.token),
       ['all', 'all', 'all'],
     )
+  })
+
+  it('gets only what has changed since it was opened', async () => {
+    const { connect, clock, change, put } = openFunction()
+    await put('c@h', { id: '1' }, headersOf('all'))
+    const socket = await connect()
+    await change('1')
+    await clock.advance(10)
+    assert.deepEqual(JSON.parse(socket.messages[1].body).members, [{ node: 'b@h', status: 'up', id: '1' }])
   })
 
   it('gets changes for one ttl after its last renewal', async () => {
