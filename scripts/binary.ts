@@ -39,7 +39,7 @@ try {
     string,
   ]
   // The executable has no package around it. `init` detects that by the missing file name.
-  const define = { 'import.meta.filename': 'undefined' }
+  const define = { ...COMMAND_BUNDLE.define, 'import.meta.filename': 'undefined' }
   const { metafile } = await build({
     ...COMMAND_BUNDLE,
     outfile: main,

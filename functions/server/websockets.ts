@@ -70,7 +70,7 @@ export function serveWebSockets(server: Server, current: () => LiveApp, log: Log
   server.on('upgrade', (incoming, stream, head) => {
     stream.on('error', () => stream.destroy())
     upgrade(incoming, stream, head).catch((err: unknown) => {
-      log.error({ err }, 'cannot open a WebSocket, so the service uses HTTP')
+      log.error({ err }, 'cannot open a WebSocket, so the service uses HTTP: if this is a bundle, keep ws out of it')
       stream.destroy()
     })
   })
