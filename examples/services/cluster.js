@@ -1,4 +1,4 @@
-// Starts a discovery function and three services on this machine. Ctrl-C drains the services, and then stops the function.
+// Starts a discovery function and three services on this machine. At Ctrl-C, the services drain first.
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { parseConfig } from 'rollcall/core'

@@ -9,7 +9,7 @@ const TIMEOUT_MS = 2_000
 let peers = []
 let turn = 0
 
-/** Calls the peers in turn. One may have just crashed, so a failed call goes to the next. Retry only what is safe to repeat. */
+/** Calls the peers in turn. One may have just crashed, so it retries at the next: the call must be safe to repeat. */
 async function callPeer(path) {
   let failure = new Error('This service has no peer.')
   const first = turn++

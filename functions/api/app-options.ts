@@ -20,7 +20,9 @@ import type { FunctionStats, RequestCounts } from './stats.ts'
 export interface AppOptions extends RegistryAppOptions {
   /** The topologies to serve, by name. */
   topologies: Config['topologies']
-  /** The accepted tokens, or `none` to allow every caller. Without it, every call under /v1 gets `auth_not_configured`. */
+  /**
+   * The accepted tokens, or `none` to allow every caller. Without it, every call under /v1 gets `auth_not_configured`.
+   */
   auth?: Config['auth'] | undefined
   /** The path below which the host serves this app, such as `/rollcall`. @default the root */
   basePath?: string | undefined
@@ -36,7 +38,10 @@ export interface AppOptions extends RegistryAppOptions {
   log: Log
   /** The clock, in ms since the Unix epoch. @default Date.now */
   now?: (() => number) | undefined
-  /** The network functions that sources use. @default `fetch`, and for `rollcall/functions` also the host's own DNS, if it has one */
+  /**
+   * The network functions that sources use.
+   * @default `fetch`, and for `rollcall/functions` also the host's own DNS, if it has one
+   */
   transports?: Partial<Pick<SourceContext, 'fetch' | 'fetchTrusting' | 'exchange' | 'resolvConf'>> | undefined
   /**
    * How long a caller waits for running queries if some source has responded, in ms. Otherwise it waits for up to 4 s.
@@ -44,7 +49,10 @@ export interface AppOptions extends RegistryAppOptions {
    * time does not count toward a source's timeout. @default 1000
    */
   freshWaitMs?: number | undefined
-  /** Compresses long lists of members with gzip, on a platform that does not compress responses itself. @default no compression */
+  /**
+   * Compresses long lists of members with gzip, on a platform that does not compress responses itself.
+   * @default no compression
+   */
   compress?: Compress | undefined
   /** Checks each request first. It throws if the host refuses the request. @default allows every request */
   guard?: ((request: Request) => void) | undefined
@@ -81,7 +89,10 @@ export interface StatefulParts {
   readonly counters: DisconnectCounters
 }
 
-/** The GET handler of a host-specific route. It can read the caches of all topologies, or call this app on behalf of the caller. */
+/**
+ * The GET handler of a host-specific route. It can read the caches of all topologies, or call this app on behalf of the
+ * caller.
+ */
 export type Route = (caches: readonly TopologyCache[], caller: RouteCaller) => Reply | Promise<Reply>
 
 /** A route that the package exports. Programs may call it with their own caches and caller. */

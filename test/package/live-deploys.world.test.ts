@@ -46,7 +46,7 @@ setInterval(() => {
 const { directory, root, missing, remove } = await installPackage(dirname(process.execPath))
 after(remove)
 
-/** A TCP proxy. `halfOpen` makes it drop all data of its present WebSockets, as a NAT gateway that has lost its table. */
+/** A TCP proxy. `halfOpen` makes it drop all data of its present WebSockets, as a NAT gateway may. */
 async function openProxy(t, port) {
   const webSockets = []
   const server = createServer((near) => {
