@@ -51,9 +51,11 @@ export function createAuthenticate(auth: Config['auth'], now: () => number = Dat
   }
 }
 
-/** Returns SHA-256 in hex. On Node.js, Web Crypto uses another thread, which costs a third of a whole request. */
+/** Returns SHA-256 in hex. On Node.js, Web Crypto uses another thread, which takes far longer than the hash. */
 function chooseDigest(): (token: string) => string | Promise<string> {
-  const nodeCrypto = globalThis.process?.getBuiltinModule?.('node:crypto')
+  // workerd has node:crypto too, but would have to compile it during a Worker's first request.
+  const isWorker = globalThis.navigator?.userAgent === 'Cloudflare-Workers'
+  const nodeCrypto = isWorker ? undefined : globalThis.process?.getBuiltinModule?.('node:crypto')
   if (nodeCrypto !== undefined) return (token) => nodeCrypto.createHash('sha256').update(token).digest('hex')
   return async (token) => {
     const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(token))
