@@ -37,8 +37,9 @@ export async function waitForPeers({ renew, ttlMs, listing, clock, log, signal }
       isTold ||= response !== undefined
       // The first step never ends it: a peer may have chosen this service just before, and not have connected yet.
       if (step > 0 && response?.drained) break
-      if (step === USUAL_STEPS)
-        log.info({}, `not every service has confirmed the drain, so it may take ${ms / 1_000} s`)
+      if (step === USUAL_STEPS) {
+        log.info({}, `not every service has confirmed the drain, so it may take ${Math.ceil(ms / 1_000)} s`)
+      }
       await clock.sleep(STEP_MS, limit)
     }
     return isTold

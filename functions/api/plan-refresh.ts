@@ -4,8 +4,8 @@ import type { NodeName } from '../../core/model/node-name.ts'
 import { waitAtMost } from '../../runtime/with-timeout.ts'
 import type { CachedSource } from '../cache/cached-source.ts'
 import { DEADLINE_MS, type WaitingRequest } from '../cache/deadline.ts'
+import { sharedRegistryOf } from '../cache/shared-registry.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
-import { IS_SHARED, type Stores } from '../stores/store.ts'
 import { keepAlive, type RequestContext } from './context.ts'
 import type { PlanRequest } from './plan-request.ts'
 
@@ -52,10 +52,7 @@ function hasMember(nodes: readonly NodeName[], cache: TopologyCache): boolean {
  * would each start as the only one. Returns the registry's source if that takes too long.
  */
 async function rereadRegistry(c: RequestContext, cache: TopologyCache): Promise<CachedSource | undefined> {
-  const entry = cache.config.sources.find(
-    ({ kind, options }) => kind === 'registry' && IS_SHARED[options.store as keyof Stores],
-  )
-  const source = cache.sources.find(({ id }) => id === entry?.id)
+  const source = sharedRegistryOf(cache)
   // A plan with a failed source lets no node start alone, and the backoff applies.
   if (source?.requery === undefined || source.last()?.outcome === 'failed') return undefined
   const waitUntil = (query: Promise<void>) => keepAlive(c, query)

@@ -7,6 +7,7 @@ import type { Claim } from '../../core/api/lease.ts'
 import { formatHostPort } from '../../core/common/host-port.ts'
 import { memberNamed } from '../../core/model/member.ts'
 import type { ChangeLog } from '../cache/change-log.ts'
+import { sharedRegistryOf } from '../cache/shared-registry.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import type { Registry } from '../registry/registry.ts'
 import { processKey, type Sockets } from './sockets.ts'
@@ -28,7 +29,7 @@ export function isDrainConfirmed({ node, address }: Pick<Claim, 'node' | 'addres
   // Another worker, or a successor, serves this address.
   if (listed?.status === 'up' && isSameAddress) return true
 
-  const knowsAll = !registry.isShared && cache.sources.every((source) => source.last()?.outcome === 'complete')
+  const knowsAll = !sharedRegistryOf(cache) && cache.sources.every((source) => source.last()?.outcome === 'complete')
   if (!knowsAll || changeLog === undefined || sockets === undefined) return false
   const informed = changeLog.revisionsWith(snapshot, node)
   // A gateway has a lease, and is not listed. A member of another source has no lease, and cannot confirm.

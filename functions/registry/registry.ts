@@ -24,7 +24,7 @@ import { problem } from '../http/problem.ts'
 import { createLeaseLog } from './lease-log.ts'
 import { createLeaseReports } from './lease-reports.ts'
 import { type TokenUse, createQuota } from './quota.ts'
-import { type Decide, IS_SHARED, type LeaseStore, type StoreOptions, type Stores } from '../stores/store.ts'
+import type { Decide, LeaseStore, StoreOptions, Stores } from '../stores/store.ts'
 import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
 
 /** The registry of one topology. Nodes register here themselves, and its source lists them. */
@@ -34,8 +34,6 @@ export interface Registry {
   readonly source: Source<unknown>
   /** The longest lease that it grants, in ms. */
   readonly ttlMs: number
-  /** Whether other instances may write to its store. */
-  readonly isShared: boolean
   /** The times of each registered node, as this instance has last read or written them. */
   readonly leases: ReadonlyMap<string, Pick<Member, 'since' | 'ends'>>
   /** The report in a node's lease, as this instance has last read or written it. */
@@ -202,7 +200,6 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   return {
     id: entry.id,
     ttlMs,
-    isShared: IS_SHARED[store],
     leases: times,
     reportOf: reports.reportOf,
     duplicateOf: (node) => reports.duplicateOf(node, now()),

@@ -42,12 +42,3 @@ export type OpenStore = (options: StoreOptions) => Promise<LeaseStore>
 
 /** The stores that a host supports, by name. A registry whose config names none uses `memory`. */
 export type Stores = Readonly<Partial<Record<NonNullable<RegistryOptions['store']>, OpenStore>>>
-
-/** Whether several instances may write to a store. The others have one writer, whose cache gets each registration. */
-export const IS_SHARED: Record<keyof Stores, boolean> = {
-  memory: false,
-  sqlite: false,
-  'durable-object': false,
-  dynamodb: true,
-  postgres: true,
-}
