@@ -81,7 +81,7 @@ for (const [host, start] of Object.entries(hosts).filter(([name]) => isFull || n
     )
     const { code, output } = await promise
     assert.equal(code, 0, output)
-    assert.ok(output.includes(`Tested: ${11 - lacks.length}`), output)
+    assert.ok(output.includes(`Tested: ${12 - lacks.length}`), output)
   })
 }
 

@@ -26,7 +26,7 @@ describe('the bundle of the worker', () => {
     const elsewhere = [
       /json-schema-|to-json-schema|\/locales\/(?!en\.)/,
       /node-server|@aws-sdk|host-routes\.ts|sources\/portable\.ts|openapi/,
-      /stores\/(?!durable-object|object-state|retry|store\.)/,
+      /stores\/(?!durable-object|long-rows|object-state|retry|store\.)/,
       /exchange\.ts|nameservers\.ts|over-sockets\.ts|resolv-conf\.ts|dns\/(source|search)\.ts/,
       /\b(agent|cli)\/|core\/(config\/config|api\/documents)\.ts/,
     ]
