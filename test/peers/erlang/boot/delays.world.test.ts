@@ -80,7 +80,8 @@ suite('A node boots alone', { skip, timeout: 900_000 }, () => {
       const booting = lab.boot(1)
       await lab.watched(1)
       await controller.end(signal)
-      assert.deepEqual((await booting).atStart, ALONE)
+      const { atStart } = await booting
+      assert.deepEqual(atStart, ALONE, JSON.stringify({ atStart, events: controller.events() }))
     })
   }
 
