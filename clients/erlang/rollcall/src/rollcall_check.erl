@@ -4,6 +4,7 @@
 %% disconnects both ends from everyone, and at least one is a healthy member. So a join has four steps:
 %%
 %% 1. Announce the check to all nodes of both groups. They hold back their own dials for this join (rollcall_join).
+%%    If a reply shows a half-open connection, close it and start again (rollcall_half_open).
 %% 2. Probe each pair of running members. One direction is enough. If a pair fails in both, the join is held.
 %% 3. Announce the dials. The replies name the nodes whose own join got this far earlier, and those are probed too.
 %% 4. Dial each pair in the direction that works, before `global' tries the other.
@@ -39,8 +40,9 @@ run(#{contact := Contact, members := OtherNodes} = Other, Listed) ->
     Sides = lists:partition(fun(#member{group = Group}) -> Group =:= Own end, Members),
     %% Each node may see two checks in a different order, so the one with the lowest name decides which is the duplicate.
     OfClients = [Reply || {#member{has_client = true}, Reply} <- Replies],
+    IsContested = has(is_duplicate, lists:sublist(OfClients, 1)) orelse has(has_conflict, OfClients),
     Result =
-        case has(is_duplicate, lists:sublist(OfClients, 1)) orelse has(has_conflict, OfClients) of
+        case IsContested orelse rollcall_half_open:close(connections_across(Replies, Own, Other)) of
             true -> again;
             false -> probe_sides(Sides, Other, Check)
         end,
@@ -65,6 +67,19 @@ is_member(#member{node = Node} = Member, Listed) ->
         {ok, Agent} -> is_pid(Agent) orelse lists:member(atom_to_binary(Node), Listed);
         {error, _} -> false
     end.
+
+connections_across(Replies, Own, Other) ->
+    Across = fun({#member{node = Node, group = Group} = Member, Reply}) ->
+        [#{members := Members} = Opposite] = [Own, Other] -- [Group],
+        [{{Node, Group}, {Peer, Opposite}} || Peer <- peers_of(Member, Reply), lists:member(Peer, Members)]
+    end,
+    lists:append(rollcall_job:map(Across, Replies)).
+
+peers_of(_, #{peers_outside := Peers}) ->
+    Peers;
+%% The node has no client, or one before 0.7.0.
+peers_of(Member, _) ->
+    [Peer || {ok, Peers} <- [call(Member, {erlang, nodes, []}, ?RESPONSE)], Peer <- Peers].
 
 probe_sides({Ours, Theirs} = Sides, Other, Check) ->
     Results = rollcall_job:map(fun probe_pair/1, [{A, B} || A <- Ours, B <- Theirs]),
