@@ -190,7 +190,7 @@ function reportersOf(names: ReadonlySet<NodeName>, { reportOf, isPartial, now }:
     const kept = reportOf(node)
     // After the clock was set back, a report from the future would count for too long.
     if (kept === undefined || Math.abs(now - kept.report.at) > kept.until - kept.report.at) continue
-    const { version, connected, expected, missing, firstPeer, unsynced, silent, at, since } = kept.report
+    const { version, connected, expected, missing, firstPeer, unsynced, unsyncedWith, silent, at, since } = kept.report
     const partial = isPartial || kept.report.partial
     const namesAll = connected + missing.length >= expected
     const expectsAll = !partial && expected >= names.size - 1
@@ -201,6 +201,7 @@ function reportersOf(names: ReadonlySet<NodeName>, { reportOf, isPartial, now }:
       missing,
       firstPeer,
       unsynced,
+      unsyncedWith,
       silent,
       at,
       since,

@@ -5,7 +5,7 @@ import type { NodeName } from '../model/node-name.ts'
 import { describeOutsideHosts, type OutsideNode } from '../model/outside-hosts.ts'
 import type { Faults } from './faults.ts'
 import { CONFIRM_MS, type Gap, type Reporter } from './gaps.ts'
-import { describeUnsynced } from './unsynced.ts'
+import { describeStuck, describeUnsynced, findStuck } from './unsynced.ts'
 
 /** Why a cluster is degraded, or why its health is unknown. */
 export interface HealthReason {
@@ -15,6 +15,7 @@ export interface HealthReason {
     | 'duplicate_name'
     | 'pair_apart'
     | 'not_joined'
+    | 'not_synced'
     | 'not_listed'
     | 'outside_hosts'
     | 'no_members'
@@ -139,10 +140,16 @@ export function describeSilent(nodes: readonly NodeName[]): HealthReason[] {
 
 /** Describes the nodes whose sync hangs for no known reason, and that have gained no peer since they first said so. */
 export function describeHangingSyncs(reporters: ReadonlyMap<NodeName, Reporter>): HealthReason[] {
-  const nodes = [...reporters].flatMap(([node, { unsynced, silent, at, since }]) =>
-    unsynced && !silent?.length && at - since >= CONFIRM_MS ? node : [],
+  const hanging = [...reporters].filter(
+    ([, { unsynced, silent, at, since }]) => unsynced && !silent?.length && at - since >= CONFIRM_MS,
   )
-  return nodes.length === 0 ? [] : [{ code: 'not_joined', message: describeUnsynced(nodes), nodes }]
+  const unjoined = hanging.flatMap(([node, { unsyncedWith }]) => (unsyncedWith?.length ? [] : node))
+  const stuck = findStuck(new Map(hanging.map(([node, { unsyncedWith = [] }]) => [node, unsyncedWith])))
+  const reasons: HealthReason[] = [
+    { code: 'not_synced', message: describeStuck(stuck), nodes: stuck },
+    { code: 'not_joined', message: describeUnsynced(unjoined), nodes: unjoined },
+  ]
+  return reasons.filter(({ nodes }) => nodes.length > 0)
 }
 
 /** Why the health of a member is unknown. */

@@ -59,6 +59,8 @@ export interface HealthReport {
   readonly partial?: boolean | undefined
   /** The node's `global:sync` hangs. */
   readonly unsynced?: boolean | undefined
+  /** Up to 10 peers that `global` has not synced with since a lost peer returned. The node had joined before. */
+  readonly unsyncedWith?: readonly NodeName[] | undefined
   /** Up to 10 nodes that this sync waits for. They respond neither to the node nor to one of its peers. */
   readonly silent?: readonly NodeName[] | undefined
   /** Up to 10 reasons, the latest first. Empty if there was no disconnect, and absent if the node does not say. */
@@ -95,18 +97,20 @@ export const reportSchema = z.object({
   firstPeer: z.optional(nodeNameSchema),
   partial: z.optional(z.boolean()),
   unsynced: z.optional(z.boolean()),
+  unsyncedWith: z.optional(z.array(nodeNameSchema)),
   silent: z.optional(z.array(nodeNameSchema)),
   disconnects: z.optional(z.array(z.object({ reason: z.string(), count, node: z.string() }))),
 })
 
 /** Validates an untrusted report, and truncates what is too long. Returns undefined if it is malformed. */
 export function parseReport(given: unknown): HealthReport | undefined {
-  const { version, missing: all = [], silent, disconnects } = (given ?? {}) as Record<string, unknown>
+  const { version, missing: all = [], unsyncedWith, silent, disconnects } = (given ?? {}) as Record<string, unknown>
   // Only a map has a version. Spreading a string or a list would copy each of its millions of elements.
   if (version === undefined || !Array.isArray(all)) return undefined
   const { data } = reportSchema.safeParse({
     ...(given as object),
     missing: all.slice(0, MAX_MISSING),
+    ...(Array.isArray(unsyncedWith) && { unsyncedWith: unsyncedWith.slice(0, MAX_MISSING) }),
     ...(Array.isArray(silent) && { silent: silent.slice(0, MAX_MISSING) }),
     ...(Array.isArray(disconnects) && { disconnects: disconnects.slice(0, MAX_DISCONNECT_REASONS) }),
   })

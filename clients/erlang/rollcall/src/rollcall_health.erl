@@ -22,6 +22,7 @@
     %% The system time in ms, by which the function recognizes a late report.
     sent_at => integer(),
     unsynced => boolean(),
+    unsynced_with => [node()],
     silent => [node()],
     first_peer := binary() | none
 }.

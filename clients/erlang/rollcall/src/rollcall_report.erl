@@ -3,11 +3,11 @@
 
 -export([new/0, troubles/2, is_failing/2, is_shared/1, call_failed/4, planned/2, succeeded/2, retain/2]).
 -export([dialled/3, dial_failed/4, evicted/4, leave_undone/1, undone_error/1, duplicate/2, sync/2, check_listing/2]).
--export([log_arrivals/3, disconnected/2]).
+-export([log_arrivals/3, disconnected/2, resync/2]).
 -export_type([report/0]).
 -include_lib("kernel/include/logger.hrl").
 
--type subject() :: plan | register | wait | {dial | evict | leave | duplicate | outside | sync, node()}.
+-type subject() :: plan | register | wait | {dial | evict | leave | duplicate | outside | sync | resync, node()}.
 -type level() :: info | notice | warning.
 -record(report, {
     errors = #{} :: #{subject() => {Code :: atom() | binary(), Message :: binary(), At :: integer(), level()}},
@@ -126,6 +126,18 @@ sync({hangs, []}, Report) ->
 sync(ended, Report) ->
     [?LOG_NOTICE("rollcall: global:sync has ended") || is_failing({sync, node()}, Report)],
     succeeded({sync, node()}, Report).
+
+%% Records the peers that `global' has failed to sync with since a lost peer returned.
+-spec resync(Stuck :: [node()], report()) -> report().
+resync([], Report) ->
+    [?LOG_NOTICE("rollcall: global is synced again") || is_failing({resync, node()}, Report)],
+    succeeded({resync, node()}, Report);
+resync([Peer | Others], Report) ->
+    Format =
+        "global has not synced with ~ts~ts since a lost peer returned, so global names may be missing or duplicated. "
+        "Restart the node that the cluster's health names, or else this node.",
+    More = [io_lib:format(" and ~b more", [length(Others)]) || Others =/= []],
+    failed({resync, node()}, {error, not_synced, io_lib:format(Format, [Peer, More])}, warning, Report).
 
 %% Logs that no source lists this node. That is normal in a deploy, and may be intended.
 -spec check_listing(Plan :: map(), report()) -> report().

@@ -33,7 +33,8 @@
 %% The announcement of a join check expires after this time, because its node may have fallen silent.
 -define(EXPIRY, 10000).
 
--type task() :: plan | recheck | members_changed | redial | pause_end | restart_check | health | report | readiness.
+-type task() ::
+    plan | recheck | members_changed | redial | pause_end | restart_check | resync | health | report | readiness.
 -record(schedule, {
     deadlines = #{} :: #{task() => integer()},
     planned_at :: integer(),

@@ -27,6 +27,6 @@ get(Key, Default) ->
     end.
 
 %% Returns `true' only once, for something that is not to be repeated.
--spec is_first(dropped_event | unchecked_join | {refused, Call :: atom()}) -> boolean().
+-spec is_first(dropped_event | unchecked_join | resync | stale_lock | {refused, Call :: atom()}) -> boolean().
 is_first(Occurrence) ->
     ets:insert_new(?MODULE, {Occurrence}).

@@ -1,0 +1,71 @@
+%% @private Finds what keeps `global' from syncing. Each function here waits, so it runs in a job.
+%%
+%% It reads undocumented parts of `global': the calls `get_known' and `get_synced', and the table `global_locks'.
+%% `global:sync/0' would not say which peer it waits for, and would wait forever for a node that has no `global'.
+-module(rollcall_global).
+
+-export([takes_part/2, find_unsynced/0, release_stale_lock/1]).
+-include_lib("kernel/include/logger.hrl").
+
+%% How long a running node may take to respond over an existing connection.
+-define(RESPONSE, 2000).
+%% A sync holds the lock for a few round trips.
+-define(STALE, 2000).
+
+%% Whether a node responds, and its `global' syncs with its peers. A JavaScript node's does not.
+-spec takes_part(rollcall_group:group(), node()) -> boolean().
+takes_part(Group, Node) ->
+    rollcall_group:call(Group, Node, {application, get_env, [kernel, connect_all]}, ?RESPONSE) =:= {ok, {ok, true}}.
+
+%% Returns the peers that `global' has not synced with. With `blocked', a silent node may be the reason.
+-spec find_unsynced() -> {unsynced | blocked, [node()]}.
+find_unsynced() ->
+    Own = rollcall_group:own(),
+    Pending = [Node || takes_part(Own, node()), Node <- pending()],
+    case Pending =/= [] andalso lists:any(fun has_silent_peer/1, [node(), hd(Pending)]) of
+        true -> {blocked, Pending};
+        false -> {unsynced, [Node || Node <- Pending, takes_part(Own, Node)]}
+    end.
+
+%% A name reaches only the known nodes, and a sync waits for all that are not synced.
+pending() ->
+    Peers = nodes(),
+    Ask = fun(Request) -> gen_server:call(global_name_server, Request, infinity) end,
+    Read = fun() -> lists:usort((Peers -- Ask(get_known)) ++ (Peers -- Ask(get_synced))) end,
+    %% A `global' that does not respond syncs with nobody.
+    rollcall_job:within(?RESPONSE, Read, lists:sort(Peers)).
+
+%% A sync locks the peers of both nodes.
+has_silent_peer(Node) ->
+    Call = fun(Function) -> rollcall_group:call(rollcall_group:own(), Node, Function, ?RESPONSE) end,
+    Replies = [Call({erpc, multicall, [Peers, erlang, node, []]}) || {ok, Peers} <- [Call({erlang, nodes, []})]],
+    Replies =:= [{error, down}].
+
+%% Call it when a peer has disconnected, which must release that peer's locks.
+%%
+%% A node that resumes from a pause reads a peer's request for the lock and the end of that connection together.
+%% `global' then grants the lock and monitors its owner, which connects the peer again. The owner has long given up, so
+%% it never releases the lock, and this node can neither sync nor register a name. Only another disconnect ends that.
+-spec release_stale_lock(node()) -> ok.
+release_stale_lock(Peer) ->
+    %% This call changes nothing, and returns once `global' has handled the last requests of that connection.
+    global:del_lock({?MODULE, self()}, [node()]),
+    release(Peer, owners_on(Peer)).
+
+release(_, []) ->
+    ok;
+release(Peer, Before) ->
+    timer:sleep(?STALE),
+    Owners = [Owner || Owner <- owners_on(Peer), lists:member(Owner, Before)],
+    case Owners =/= [] andalso lists:member(Peer, nodes()) of
+        true ->
+            ?LOG_WARNING("rollcall: global holds a stale lock for ~ts, so this node disconnects and rejoins", [Peer]),
+            global:disconnect(),
+            ok;
+        false ->
+            release(Peer, Owners)
+    end.
+
+%% The monitor differs each time that a process takes the lock.
+owners_on(Peer) ->
+    [{Pid, Monitor} || {_, _, Owners} <- ets:lookup(global_locks, global), {Pid, Monitor} <- Owners, node(Pid) =:= Peer].
