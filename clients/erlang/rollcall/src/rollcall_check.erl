@@ -6,6 +6,7 @@
 %% 1. Announce the check to all nodes of both groups. They hold back their own dials for this join (rollcall_join).
 %%    If a reply shows a half-open connection, close it and start again (rollcall_half_open).
 %% 2. Probe each pair of running members. One direction is enough. If a pair fails in both, the join is held.
+%%    Then probe the pairs with a guest. One that fails is disconnected (rollcall_guest).
 %% 3. Announce the dials. The replies name the nodes whose own join got this far earlier, and those are probed too.
 %% 4. Dial each pair in the direction that works, before `global' tries the other.
 %%
@@ -15,7 +16,7 @@
 %% A node that does not respond in step 1 counts as dead and holds up nothing, even if it is only slow.
 -module(rollcall_check).
 
--export([run/2]).
+-export([run/3]).
 
 %% How long a running node may take to respond over an existing connection.
 -define(RESPONSE, 2000).
@@ -23,12 +24,21 @@
 -define(HEAD_START, 1000).
 %% `global' sleeps for up to 750 ms in these retries. After them, the dials go ahead without its lock.
 -define(LOCK_RETRIES, 2).
+%% A guest's probe gets half of `join_timeout', within these limits. It takes up to a dozen round trips.
+-define(MIN_GUEST_PROBE, 500).
+-define(MAX_GUEST_PROBE, 2500).
 
--record(member, {node :: node(), group :: rollcall_group:group(), has_client = false :: boolean()}).
+-record(member, {
+    node :: node(),
+    group :: rollcall_group:group(),
+    has_client = false :: boolean(),
+    is_guest = false :: boolean()
+}).
 
 %% `Listed' has the names in the last plan. With `again', the groups have changed or another node makes this check.
--spec run(rollcall_group:group(), [binary()]) -> dialled | again | {held, Pair :: [node()], binary()}.
-run(#{contact := Contact, members := OtherNodes} = Other, Listed) ->
+-spec run(rollcall_group:group(), [binary()], JoinTimeout :: pos_integer()) ->
+    dialled | again | {held, Pair :: [node()], binary()}.
+run(#{contact := Contact, members := OtherNodes} = Other, Listed, JoinTimeout) ->
     #{members := OwnNodes} = Own = rollcall_group:own(),
     %% The groups overlap while `global' is still connecting them.
     Ours = [node() | (OwnNodes -- [node(), Contact]) -- OtherNodes],
@@ -44,7 +54,7 @@ run(#{contact := Contact, members := OtherNodes} = Other, Listed) ->
     Result =
         case IsContested orelse rollcall_half_open:close(connections_across(Replies, Own, Other)) of
             true -> again;
-            false -> probe_sides(Sides, Other, Check)
+            false -> conclude(probe_sides(Sides, JoinTimeout), Sides, Other, Check)
         end,
     announce(Members, finish(Result, Check)),
     Result.
@@ -52,26 +62,27 @@ run(#{contact := Contact, members := OtherNodes} = Other, Listed) ->
 finish({held, Pair, Message}, Check) -> Check#{phase := {held, Message}, pair => Pair};
 finish(_, Check) -> Check#{phase := done}.
 
-%% Returns the node with its reply if it is a running member. A guest, such as a shell on a laptop, keeps nobody out.
+%% Returns the node with its reply if it is a running member, or a guest that `global' would dial.
 enlist({Node, Group}, #{contact := Contact} = Check, Listed) ->
     Member = #member{node = Node, group = Group},
     case call(Member, {rollcall_join, announce, [Check]}, ?RESPONSE) of
         {ok, Reply} -> [{Member#member{has_client = true}, Reply}];
         {error, _} when Node =:= node(); Node =:= Contact -> [{Member, none}];
-        {error, exception} -> [{Member, none} || is_member(Member, Listed)];
+        {error, exception} -> enlist_without_client(Member, lists:member(atom_to_binary(Node), Listed));
         {error, down} -> []
     end.
 
-is_member(#member{node = Node} = Member, Listed) ->
+enlist_without_client(#member{node = Node, group = Group} = Member, IsListed) ->
     case call(Member, {erlang, whereis, [rollcall_agent]}, ?RESPONSE) of
-        {ok, Agent} -> is_pid(Agent) orelse lists:member(atom_to_binary(Node), Listed);
-        {error, _} -> false
+        {ok, Agent} when is_pid(Agent); IsListed -> [{Member, none}];
+        {ok, _} -> [{Member#member{is_guest = true}, none} || rollcall_global:takes_part(Group, Node)];
+        {error, _} -> []
     end.
 
 connections_across(Replies, Own, Other) ->
-    Across = fun({#member{node = Node, group = Group} = Member, Reply}) ->
+    Across = fun({#member{group = Group} = Member, Reply}) ->
         [#{members := Members} = Opposite] = [Own, Other] -- [Group],
-        [{{Node, Group}, {Peer, Opposite}} || Peer <- peers_of(Member, Reply), lists:member(Peer, Members)]
+        [{endpoint(Member), {Peer, Opposite}} || Peer <- peers_of(Member, Reply), lists:member(Peer, Members)]
     end,
     lists:append(rollcall_job:map(Across, Replies)).
 
@@ -81,23 +92,57 @@ peers_of(_, #{peers_outside := Peers}) ->
 peers_of(Member, _) ->
     [Peer || {ok, Peers} <- [call(Member, {erlang, nodes, []}, ?RESPONSE)], Peer <- Peers].
 
-probe_sides({Ours, Theirs} = Sides, Other, Check) ->
-    Results = rollcall_job:map(fun probe_pair/1, [{A, B} || A <- Ours, B <- Theirs]),
-    case [lists:sort([Forth, Back]) || {failed, Forth, Back} <- Results] of
-        [] -> commit(Sides, [Dial || {ok, Dial} <- Results], Other, Check);
-        Broken -> hold(lists:min(Broken))
+%% Returns the dials, or a pair that holds the join.
+probe_sides({Ours, Theirs}, JoinTimeout) ->
+    Pairs = [{A, B} || A <- Ours, B <- Theirs],
+    {WithGuest, OfMembers} = lists:partition(fun({A, B}) -> A#member.is_guest orelse B#member.is_guest end, Pairs),
+    case probe_pairs(fun(Pair) -> probe_pair(Pair, ?HEAD_START) end, OfMembers) of
+        {Dials, []} ->
+            Limit = min(max(JoinTimeout div 2, ?MIN_GUEST_PROBE), ?MAX_GUEST_PROBE),
+            {GuestDials, Broken} = probe_pairs(fun(Pair) -> probe_within(Limit, Pair) end, WithGuest),
+            Clients = [endpoint(Member) || #member{has_client = true} = Member <- Ours ++ Theirs],
+            dismiss_guests(Broken, Dials ++ GuestDials, Clients);
+        {_, [Pair | _]} ->
+            {broken, Pair}
     end.
 
+probe_pairs(Probe, Pairs) ->
+    Results = rollcall_job:map(Probe, Pairs),
+    Broken = [lists:sort([Forth, Back]) || {failed, Forth, Back} <- Results],
+    {[Dial || {ok, Dial} <- Results], lists:sort(Broken)}.
+
+probe_within(Limit, {A, B} = Pair) ->
+    rollcall_job:within(Limit, fun() -> probe_pair(Pair, Limit div 4) end, {failed, {A, timeout}, {B, timeout}}).
+
+%% A node that may be listed holds the join like a member.
+dismiss_guests([], Dials, _) ->
+    {ok, Dials};
+dismiss_guests([[{A, _}, {B, _}] = Pair | Others], Dials, Clients) ->
+    [#member{node = Node} = Guest | _] = [Member || #member{is_guest = true} = Member <- [A, B]],
+    [#member{node = Unreachable}] = [A, B] -- [Guest],
+    case rollcall_guest:is_unlisted(Node, Clients) andalso rollcall_guest:disconnect(endpoint(Guest), Unreachable) of
+        true ->
+            Broken = [Other || Other <- Others, not lists:keymember(Guest, 1, Other)],
+            dismiss_guests(Broken, [Dial || {From, To} = Dial <- Dials, From =/= Guest, To =/= Node], Clients);
+        false ->
+            {broken, Pair}
+    end.
+
+conclude({broken, Pair}, _, _, _) ->
+    hold(Pair);
+conclude({ok, Dials}, {Ours, Theirs}, Other, Check) ->
+    commit({without_guests(Ours), without_guests(Theirs)}, Dials, Other, Check).
+
 %% The hidden connection has proved this pair.
-probe_pair({#member{node = Node} = A, #member{node = Contact, group = #{contact := Contact}}}) when Node =:= node() ->
+probe_pair({#member{node = Node} = A, #member{node = Contact, group = #{contact := Contact}}}, _) when Node =:= node() ->
     {ok, {A, Contact}};
 %% A client makes the better probe.
-probe_pair({#member{has_client = false} = A, #member{has_client = true} = B}) ->
-    probe_pair({B, A});
-probe_pair({A, B}) ->
+probe_pair({#member{has_client = false} = A, #member{has_client = true} = B}, HeadStart) ->
+    probe_pair({B, A}, HeadStart);
+probe_pair({A, B}, HeadStart) ->
     Forth = fun() -> probe({A, B#member.node}) end,
     Back = fun() -> probe({B, A#member.node}) end,
-    rollcall_job:race(Forth, Back, ?HEAD_START).
+    rollcall_job:race(Forth, Back, HeadStart).
 
 probe({#member{has_client = HasClient} = From, To} = Dial) ->
     Call = fun(Module, Function, Arguments) ->
@@ -195,6 +240,12 @@ has(Flag, Replies) ->
 
 added(Nodes, Known) ->
     lists:usort(Nodes) -- Known.
+
+without_guests(Members) ->
+    [Member || #member{is_guest = false} = Member <- Members].
+
+endpoint(#member{node = Node, group = Group}) ->
+    {Node, Group}.
 
 names(Members) ->
     [Node || #member{node = Node} <- Members].

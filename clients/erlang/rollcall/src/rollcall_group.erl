@@ -3,7 +3,7 @@
 -module(rollcall_group).
 
 -export([own/0, open/2, is_full_mesh/0, members/1, has_own_name/1, call/4, relay/5]).
--export_type([group/0]).
+-export_type([group/0, endpoint/0]).
 
 -type group() :: #{
     contact := node(),
@@ -15,6 +15,8 @@
     %% Whether the group is waiting to join a larger one.
     is_waiting => boolean()
 }.
+%% A node, and the group through which it is called.
+-type endpoint() :: {node(), group()}.
 
 %% The distribution's frame type and control messages.
 -define(PASS_THROUGH, 112).

@@ -12,11 +12,8 @@
 %% A live connection carries a reply within this time, also across an ocean.
 -define(REPLY, 1000).
 
-%% A node, and the group through which it is called.
--type endpoint() :: {node(), rollcall_group:group()}.
-
 %% Takes the connections across the groups, each as one end has reported it. Returns whether any was half-open.
--spec close([{Holder :: endpoint(), Peer :: endpoint()}]) -> boolean().
+-spec close([{Holder :: rollcall_group:endpoint(), Peer :: rollcall_group:endpoint()}]) -> boolean().
 close(Connections) ->
     ByPeer = maps:groups_from_list(fun({_, Peer}) -> Peer end, fun({Holder, _}) -> Holder end, Connections),
     lists:member(true, rollcall_job:map(fun close_to/1, maps:to_list(ByPeer))).

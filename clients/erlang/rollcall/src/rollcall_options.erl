@@ -3,7 +3,7 @@
 %% An error stops the user's application, so only what can never work is one.
 -module(rollcall_options).
 
--export([check/1, default_join_timeout/0]).
+-export([check/1, join_timeout/1]).
 -include_lib("kernel/include/logger.hrl").
 
 -define(JOIN_TIMEOUT, 5000).
@@ -32,9 +32,10 @@ check(Options) ->
         invalid -> {error, "The options must be a map or a keyword list."}
     end.
 
--spec default_join_timeout() -> pos_integer().
-default_join_timeout() ->
-    ?JOIN_TIMEOUT.
+%% The time of which a join's own waits are shares. Without a wait, `joined' means the same as by default.
+-spec join_timeout(Checked :: map()) -> pos_integer().
+join_timeout(#{join_timeout := 0}) -> ?JOIN_TIMEOUT;
+join_timeout(#{join_timeout := Timeout}) -> Timeout.
 
 check_keys(Given) ->
     Known = [url, topology | lists:sort(maps:keys(?DEFAULTS))],

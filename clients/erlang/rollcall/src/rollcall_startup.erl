@@ -26,10 +26,12 @@
 -opaque startup() :: #startup{}.
 
 -spec new(rollcall_root:config()) -> startup().
-%% Without a wait, `joined' means the same as by default.
-new(#{join_timeout := 0} = Config) -> new(Config#{join_timeout := rollcall_options:default_join_timeout()});
-new(#{join_timeout := Timeout, register := false}) -> #startup{join_timeout = Timeout, registration = before_plan};
-new(#{join_timeout := Timeout}) -> #startup{join_timeout = Timeout, registration = pending}.
+new(#{register := Register} = Config) ->
+    Startup = #startup{join_timeout = rollcall_options:join_timeout(Config), registration = pending},
+    case Register of
+        false -> Startup#startup{registration = before_plan};
+        _ -> Startup
+    end.
 
 %% Begins to watch for the join, after the client has started or the node has returned.
 -spec watch(startup()) -> startup().
