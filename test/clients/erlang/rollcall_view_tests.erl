@@ -62,9 +62,17 @@ it_redials_a_lost_peer_until_a_plan_has_seen_the_loss_test() ->
     ?assertEqual([], own_redials(plan(Lines, [], Lost))),
     ?assertEqual([], own_redials(lose(b@h, plan("peers b@h\npolicy - no", [b@h], new())))).
 
-a_peer_that_has_announced_its_shutdown_is_neither_redialled_nor_missing_test() ->
-    Stopped = lose(b@h, rollcall_view:stopping(b@h, plan("peers b@h\npolicy - yes", [b@h], new()))),
-    ?assertEqual({[], []}, {own_redials(Stopped), rollcall_view:missing(world([]), Stopped)}).
+a_peer_that_has_announced_its_shutdown_is_redialled_but_not_missing_until_the_next_plan_test() ->
+    Lines = "peers b@h\npolicy - yes",
+    Stopped = lose(b@h, rollcall_view:stopping(b@h, plan(Lines, [b@h], new()))),
+    ?assertEqual({[<<"b@h">>], []}, {own_redials(Stopped), rollcall_view:missing(world([]), Stopped)}),
+    ?assert(rollcall_view:awaits_restart(b@h, Stopped)),
+    ?assertNot(rollcall_view:awaits_restart(b@h, plan(Lines, [], Stopped))),
+    ?assertNot(rollcall_view:awaits_restart(b@h, lose(b@h, plan(Lines, [b@h], new())))).
+
+a_peer_that_no_plan_has_named_is_not_redialled_after_its_shutdown_test() ->
+    Remembered = rollcall_view:remember(world([b@h]), says(b@h, stays, plan("peers\npolicy - yes", [], new()))),
+    ?assertEqual([], own_redials(lose(b@h, rollcall_view:stopping(b@h, Remembered)))).
 
 it_redials_a_member_that_no_plan_has_named_only_in_an_outage_test() ->
     Unknown = plan("peers\npolicy - yes", [], new()),

@@ -128,7 +128,7 @@ is_retired(Name, Absences) ->
 is_stopped(Name, Absences) ->
     (find(Name, Absences))#absence.reach =:= stopped.
 
-%% Whether the node has announced its shutdown, and has not been dialled since.
+%% Whether the node has announced its shutdown, and no failed dial has been recorded since.
 -spec has_shut_down(binary(), absences()) -> boolean().
 has_shut_down(Name, Absences) ->
     is_stopped(Name, Absences) andalso (find(Name, Absences))#absence.cause =:= none.

@@ -9,7 +9,7 @@
 %% creation, the number that differs at each start.
 %%
 %% A node that shuts down sends `{node_stopping, Pid}', which clients acknowledge too. That only tells the shutdown from
-%% a crash. The node keeps its connections for the applications that stop later, and only plans dial it again.
+%% a crash. The node keeps its connections for the applications that stop later.
 -module(rollcall_intents).
 
 -export([note_connected/1, announce/2, announce_leave/0, acknowledge/1]).

@@ -7,7 +7,7 @@
 -export([new/1, resume/2, plan_request/2, planned/4, plan_failed/3, rest/2, has_lasting_fault/3]).
 -export([unchecked/3, checked/4, is_settled/2, has_drained/3, reconnects/1]).
 -export([connected/2, disconnected/3, announced/3, stopping/2, restarted/2, remember/2, add_peers/2]).
--export([to_dial/3, to_redial/3, dial_succeeded/2, dial_failed/4]).
+-export([to_dial/3, to_redial/3, awaits_restart/2, dial_succeeded/2, dial_failed/4]).
 -export([count_peers/2, confirm_formed/1, left/1, check_join/2, is_kept_out/2]).
 -export([listed/1, members/1, outcomes/1, is_formed/1, is_uninformed/1, is_peer/2, is_missing/3, has_gone/3]).
 -export([is_member/2, is_leaver/2, has_peer/2, missing/2, absent_leavers/2, health_report/2, status/1]).
@@ -32,7 +32,7 @@
     left = unknown :: [binary()] | unknown,
     %% The peers that the last plan leaves to this node to redial.
     redials = [] :: [binary()],
-    %% The peers whose connection has ended unannounced, and that no plan has seen disconnected.
+    %% The peers whose connection has ended although they had not left, and that no plan has seen disconnected.
     lost = [] :: [binary()],
     %% Whether the last plan is known to have no delisted node.
     lists_all = false :: boolean(),
@@ -138,11 +138,10 @@ connected(Node, #view{absences = Absences, redials = Redials, lost = Lost} = Vie
 disconnected(Node, Reason, #view{disconnects = Disconnects, lost = Lost, peers = Peers} = View) ->
     Name = atom_to_binary(Node),
     Next = View#view{disconnects = rollcall_disconnects:add(Node, Reason, Disconnects)},
-    case {is_leaving(Name, View), rollcall_absence:is_stopped(Name, View#view.absences)} of
+    case is_leaving(Name, View) of
         %% Its successor may have the same name.
-        {true, _} -> Next#view{peers = rollcall_peers:forget_verdict(Name, Peers)};
-        {false, true} -> Next;
-        {false, false} -> Next#view{lost = [Name | Lost]}
+        true -> Next#view{peers = rollcall_peers:forget_verdict(Name, Peers)};
+        false -> Next#view{lost = [Name | Lost]}
     end.
 
 is_leaving(Name, #view{left = Left}) ->
@@ -217,6 +216,13 @@ to_redial(Which, #{connected := Connected}, #view{peers = Peers, intents = Inten
     ],
     Failed = Redials -- [atom_to_binary(Node) || Node <- Connected],
     [{Name, <<"lost">>} || Name <- Lost ++ (Failed -- Lost)].
+
+%% Whether a node has announced its shutdown, and no plan has seen it go. It is redialled in case it restarts while the
+%% function is down, but those dials are expected to fail.
+-spec awaits_restart(node(), view()) -> boolean().
+awaits_restart(Node, #view{lost = Lost, absences = Absences}) ->
+    Name = atom_to_binary(Node),
+    lists:member(Name, Lost) andalso rollcall_absence:has_shut_down(Name, Absences).
 
 -spec dial_succeeded(node(), view()) -> view().
 dial_succeeded(Node, #view{ended = Ended} = View) ->
