@@ -35,8 +35,8 @@
     on_event => fun(([atom()], map(), map()) -> term())
 }.
 -type status() :: #{
-    %% For readiness probes: the node has had every running member, discovery has been down for 30 s, or there is
-    %% neither distribution nor a URL. Only `leave/0' clears it.
+    %% For readiness probes: the node has had every running member, discovery has been down for 30 s, the
+    %% options are `ignore', or there is neither distribution nor a URL. Only `leave/0' clears it.
     ready := boolean(),
     %% The node has had its peers with `global' synced, or no other was running, and it has not left.
     joined := boolean(),

@@ -53,7 +53,8 @@ is_ready() ->
 set_ready(IsReady) ->
     persistent_term:put(?MODULE, IsReady).
 
-%% A node with neither distribution nor a URL has no cluster to wait for. That ends if it is started with either.
+%% A node has no cluster to wait for if clustering is turned off, or it has neither distribution nor a URL. That ends
+%% if it is started with other options.
 -spec set_standalone(boolean()) -> ok.
 set_standalone(true) -> persistent_term:put(?MODULE, standalone);
 set_standalone(false) -> set_ready(persistent_term:get(?MODULE, false) =:= true).

@@ -85,6 +85,11 @@ end_start(Result) ->
 end_leave() ->
     gen_server:cast(?MODULE, end_leave).
 
+%% Only this value turns clustering off. A missing url, or `nil' from a missing config, can be a mistake.
+init(ignore) ->
+    rollcall_readiness:set_standalone(true),
+    ?LOG_NOTICE("rollcall: the options are ignore, so this node does not join a cluster"),
+    ignore;
 init(Given) ->
     Checked = rollcall_options:check(Given),
     rollcall_readiness:set_standalone(Checked =:= none andalso not is_alive()),
