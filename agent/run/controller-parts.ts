@@ -1,6 +1,6 @@
 // The parts that only a controller needs. resources.ts imports this file lazily, so that a sidecar does not load them.
 import type { BeamConfig, Config } from '../../core/config/config.ts'
-import { basenamePattern, splitsByBasename } from '../../core/config/controller.ts'
+import { basenamePattern, groupsByBasename } from '../../core/config/controller.ts'
 import { whyNotDialable } from '../../core/model/allowlist.ts'
 import { defaultPolicy } from '../../core/model/policy.ts'
 import { ownEntry, type State } from '../../core/plan/state.ts'
@@ -52,7 +52,12 @@ export function openControllerParts(
       cookies,
       known,
       addressOf: (node) => addresses.get(node),
-      settings: { discoversNames, isSplit: discoversNames && splitsByBasename(sources), minPeers, maxWaitMs },
+      settings: {
+        discoversNames,
+        isSplit: groupsByBasename({ sources, groupBy: topology?.groupBy }),
+        minPeers,
+        maxWaitMs,
+      },
     },
   }
 }

@@ -1,7 +1,7 @@
 // A controller can keep several clusters: one for each basename, or one for each cookie. The plan knows nothing of these groups. It counts the first
 // node of each as connected, so its `formed` alone is not enough.
 import type { Config } from '../../core/config/config.ts'
-import { splitsByBasename } from '../../core/config/controller.ts'
+import { groupsByBasename } from '../../core/config/controller.ts'
 import { basenameOf, type NodeName } from '../../core/model/node-name.ts'
 import type { PlanTopologyReport } from '../../core/plan/types.ts'
 import type { GroupReport } from './agent-plan.ts'
@@ -10,8 +10,8 @@ import { isAbsent } from './reach.ts'
 
 /** The groups that follow from the config of a controller alone. */
 export function configuredGroups({ topologies }: Pick<Config, 'topologies'>): GroupOf {
-  const [[name, { sources }] = ['', { sources: [] }]] = Object.entries(topologies)
-  return splitsByBasename(sources) ? basenameOf : () => name
+  const [[name, topology] = ['', { sources: [] }]] = Object.entries(topologies)
+  return groupsByBasename(topology) ? basenameOf : () => name
 }
 
 /**

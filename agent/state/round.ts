@@ -122,12 +122,12 @@ function planInput(
   { config, role, names, now }: Turn,
 ): PlanInput {
   const topologies = Object.entries(config.topologies).map(
-    ([name, { sources, intervalMs, hosts, allow, mesh, policy }]): [string, PlanTopology] => {
+    ([name, { sources, intervalMs, hosts, allow, mesh, groupBy, policy }]): [string, PlanTopology] => {
       const observations = queued.filter(({ topology }) => topology === name).map(({ observation }) => observation)
       // A dial that is planned but never made would count as failed.
       const rules = state.isPaused ? { ...policy, dialsPerRound: 0 } : policy
       const ids = sources.map(({ id }) => id)
-      return [name, { sources: ids, intervalMs, hosts, allow, names, mesh, policy: rules, observations }]
+      return [name, { sources: ids, intervalMs, hosts, allow, names, mesh, groupBy, policy: rules, observations }]
     },
   )
   return {

@@ -1,5 +1,6 @@
 import { tooManyErrors, warnIn } from '../../core/config/config.ts'
 import { functionConfigSchema, functionSourceSchemas, topologyConfigs } from '../../core/config/function-config.ts'
+import { groupWarnings } from '../../core/config/group-warnings.ts'
 import { registryWarnings } from '../../core/config/registry-warnings.ts'
 import { parseTyped } from '../../core/config/text/coerce.ts'
 import { isOptionError, locatedError } from '../../core/config/text/error-position.ts'
@@ -41,6 +42,7 @@ export function functionWarnings(functionConfig: object, raw: unknown, file: str
     if (parsed.success) {
       const topologies = topologyConfigs(parsed.data.topologies, file, functionSources)
       warnings.push(...registryWarnings({ topologies, auth: parsed.data.auth }, warn))
+      warnings.push(...groupWarnings({ topologies }, warn))
     }
   } catch (error) {
     errors.push(error instanceof RangeError ? tooManyErrors(file) : error)

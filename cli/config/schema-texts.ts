@@ -64,6 +64,8 @@ export const TEXTS: Readonly<Record<string, string>> = {
     'The nodes to connect to: a name pattern like api-*@*, meta values like { role: api }, or a list of these.',
   'topologies.mesh.degree':
     'The approximate number of peers per node: even, and at least 4. Other nodes are reachable through them.',
+  'topologies.groupBy':
+    'With basename, only nodes that share the name before the @ connect to each other, which keeps builds apart. JavaScript services are not grouped. Default: no groups.',
   'topologies.alert':
     'Turns on the Prometheus alert and the Lambda alarm for a cluster that has not been connected for 5 minutes. Every node must send health reports. Discovery functions only. Default: false.',
   'topologies.policy': 'When nodes are connected and disconnected.',

@@ -4,6 +4,7 @@ import type { FunctionConfig } from '../../core/config/function-config.ts'
 import type { AppOptions } from '../../functions/api/app-options.ts'
 import { buildApp } from '../../functions/api/app.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
+import { groupWarnings } from '../../core/config/group-warnings.ts'
 import { registryWarnings } from '../../core/config/registry-warnings.ts'
 import { createWarn } from '../../core/config/warnings.ts'
 
@@ -43,10 +44,10 @@ export function validateFunction(
   buildApp({ ...host, stores: { [store]: unopened }, topologies, auth, log: createConsoleLog('silent') })
 }
 
-/** The warnings about the registries of a config, as messages. */
-export function registryMessages(config: FunctionConfig, file: string): string[] {
+/** The warnings about the topologies of a config, as messages. */
+export function topologyMessages(config: FunctionConfig, file: string): string[] {
   const warn = createWarn(() => file)
-  return registryWarnings(config, warn).map(({ message }) => message)
+  return [...registryWarnings(config, warn), ...groupWarnings(config, warn)].map(({ message }) => message)
 }
 
 function unopened(): never {

@@ -15,7 +15,7 @@ import {
   type RawConfig,
   validateFunction,
   functionPart,
-  registryMessages,
+  topologyMessages,
   variablesOf,
 } from './function-config.ts'
 
@@ -147,7 +147,7 @@ function deploymentOf(raw: RawConfig, parsed: FunctionConfig, file: string): Dep
   const warnings = [
     ...checkSources(sources, file),
     ...literalSecretWarnings(raw, file),
-    ...registryMessages(parsed, file),
+    ...topologyMessages(parsed, file),
   ]
   return {
     config,

@@ -14,7 +14,7 @@ import { literalSecretWarnings } from '../config/literal-secrets.ts'
 import {
   functionPart,
   type RawConfig,
-  registryMessages,
+  topologyMessages,
   requireMap,
   validateFunction,
   variablesOf,
@@ -140,7 +140,7 @@ export function checkWorkerConfig(
     loaders: edgeSources,
     ownerOf: (name, topology) => ownerOf(name, topology, bindings),
   })
-  for (const message of registryMessages(config, file)) warn?.(message)
+  for (const message of topologyMessages(config, file)) warn?.(message)
   const hasObject = Object.entries(config.topologies).some(([name, topology]) => ownerOf(name, topology, bindings))
   if (hasObject && durable_objects?.code_update_strategy === undefined) warn?.(`${place}: ${DEFERRED_UPDATE}`)
 }

@@ -113,6 +113,9 @@ export const healthDocumentSchema = z.object({
       ),
     }),
   ),
+  groups: z.optional(
+    z.array(z.object({ name: z.string(), status: z.enum(HEALTH_STATUSES), nodes: z.array(z.string()) })),
+  ),
 })
 
 const address = z.object({ host: z.string(), port: z.number() })

@@ -20,6 +20,7 @@ export type ErrorCode =
   | 'empty_secret'
   | 'no_register_scope'
   | 'registry_without_hosts'
+  | 'group_by_unused'
   | 'invalid_utf8'
   | 'reserved_name'
   | 'usage'

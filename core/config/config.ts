@@ -28,6 +28,7 @@ import { command } from '../sources/exec.ts'
 import { customSourceSchema, isPlugin } from '../sources/custom.ts'
 import { sourceSchemas } from './source-kinds.ts'
 import { fileAt, positionOf } from './text/positions.ts'
+import { groupWarnings } from './group-warnings.ts'
 import { registryWarnings } from './registry-warnings.ts'
 import { requireUsable, valueWarnings } from './value-checks.ts'
 import { createWarn, durationWarnings, type Warn } from './warnings.ts'
@@ -193,6 +194,7 @@ export function parseConfig(raw: unknown, origin: ConfigOrigin = INLINE): Config
       ...valueWarnings(values, warn),
       ...nodeListWarnings(values.given, warn),
       ...registryWarnings(config, warn),
+      ...groupWarnings(config, warn, { isController: isController(config) }),
     ]
     return warnings.length === 0 ? config : { ...config, warnings }
   } catch (error) {

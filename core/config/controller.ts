@@ -32,6 +32,11 @@ export function splitsByBasename(sources: readonly SourceConfig[]): boolean {
   return sources.some(({ takesBasename, options }) => takesBasename && options.basename === undefined)
 }
 
+/** Whether a controller keeps the nodes of each basename apart: because of its sources, or of `groupBy`. */
+export function groupsByBasename({ sources, groupBy }: Pick<TopologyConfig, 'sources' | 'groupBy'>): boolean {
+  return groupBy === 'basename' || splitsByBasename(sources)
+}
+
 /** The position of a source in a config file. */
 interface SourcePosition {
   readonly file: string

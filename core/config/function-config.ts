@@ -50,6 +50,8 @@ export interface TopologyConfig extends Dialable {
   policy: Policy
   /** Which members a node connects to. @default 'full' */
   mesh?: MeshShape | undefined
+  /** With `basename`, the nodes that share a name before the `@` form a cluster of their own. @default no groups */
+  groupBy?: 'basename' | undefined
   /** Whether Prometheus and the Lambda stack alert if the cluster is not `connected`. @default false */
   alert?: boolean | undefined
 }
@@ -166,6 +168,7 @@ export function sharedConfigShape(
     hosts: z.optional(z.array(hostEntry).check(z.minLength(1))),
     policy: z._default(policySchema, { ...defaultPolicy }),
     mesh: z.optional(meshSchema),
+    groupBy: z.optional(z.enum(['basename'])),
     alert: z.optional(z.boolean()),
   })
   return {
@@ -222,7 +225,7 @@ export function topologyConfigs(
   schemas: Readonly<Record<string, z.ZodMiniType>>,
 ): Record<string, TopologyConfig> {
   return Object.fromEntries(
-    Object.entries(topologies).map(([topology, { interval, sources, hosts, policy, mesh, alert }]) => [
+    Object.entries(topologies).map(([topology, { interval, sources, hosts, policy, mesh, groupBy, alert }]) => [
       topology,
       {
         intervalMs: interval,
@@ -230,6 +233,7 @@ export function topologyConfigs(
         ...(hosts && { hosts }),
         policy,
         ...(mesh && { mesh }),
+        ...(groupBy && { groupBy }),
         ...(alert && { alert }),
       },
     ]),

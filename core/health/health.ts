@@ -55,6 +55,8 @@ export interface HealthInput extends ListInput {
   readonly hosts?: readonly string[] | undefined
   /** The polling interval, or the longest TTL of the sources if that is longer. */
   readonly periodMs?: number | undefined
+  /** Whether to show each member's missing peers. By default, up to {@link MAX_DETAILED_MEMBERS} members. */
+  readonly isDetailed?: boolean | undefined
   readonly now: number
 }
 
@@ -67,6 +69,16 @@ export interface Health {
   readonly reasons: readonly HealthReason[]
   readonly mesh: 'full' | 'partial'
   readonly members: readonly MemberHealth[]
+  /** With `groupBy`: each group that has a member that is up. */
+  readonly groups?: readonly GroupHealth[] | undefined
+}
+
+/** The health of the members that share a basename. */
+export interface GroupHealth {
+  readonly name: string
+  readonly status: Health['status']
+  /** Its members that are up. */
+  readonly nodes: readonly NodeName[]
 }
 
 /** The health of one member. A member that misses only nodes that are out is `connected`. */
@@ -91,6 +103,7 @@ interface ReportSummary extends Pick<StoredReport, 'version' | 'connected' | 'ex
 /** Derives the health of a cluster, in time linear in the number of members. */
 export function deriveHealth(input: HealthInput): Health {
   const { members, reportOf, duplicateOf, hasRegistry = false, now } = input
+  const { isDetailed = members.length <= MAX_DETAILED_MEMBERS } = input
   const up = members.filter(({ status }) => status === 'up')
   const names = new Set(up.map(({ node }) => node))
   const current = reportersOf(names, input)
@@ -160,7 +173,7 @@ export function deriveHealth(input: HealthInput): Health {
     const { version, connected, expected, at } = report
     const summary = { version, connected, expected, ageMs: Math.max(0, now - at) }
     if (!reporters.has(node)) return { node, status: own, report: { ...summary, outdated: true } }
-    if (members.length > MAX_DETAILED_MEMBERS) return { node, status: own, report: summary }
+    if (!isDetailed) return { node, status: own, report: summary }
     const missing = report.missing.map(({ since: _since, pair: _pair, ...peer }) => peer)
     const disconnects = report.disconnects?.slice(0, MAX_SHOWN_REASONS)
     return { node, status: own, report: { ...summary, missing, ...(disconnects?.[0] && { disconnects }) } }

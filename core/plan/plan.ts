@@ -14,6 +14,7 @@ import { nextPeers, planDials, type UnlinkedPeer } from './connect.ts'
 import { applyUpdates } from './member-list.ts'
 import { applyObservation, resetMissCounts } from './observe.ts'
 import { type Outlook, outlookOf } from './outlook.ts'
+import { withoutOtherGroups, withOwnGroup } from './own-group.ts'
 import { reviewUnlinked } from './unlinked.ts'
 import { surplusOf } from './partial-mesh.ts'
 import type { NodeName } from '../model/node-name.ts'
@@ -49,7 +50,10 @@ export function plan(before: State | undefined, given: PlanInput): Plan {
 
 /** Like {@link plan}, for a caller that must keep its connections up while it gets no further plan. */
 export function planWithPeers(before: State | undefined, given: PlanInput): PlanWithPeers {
-  const topologies = Object.entries(given.topologies).map(([topology, config]) => [topology, withFloors(config)])
+  const topologies = Object.entries(given.topologies).map(([topology, config]) => [
+    topology,
+    withOwnGroup(withFloors(config), given),
+  ])
   const input: PlanInput = { ...given, topologies: Object.fromEntries(topologies) }
   let recheckAt = input.now + RECHECK_MS
   const context: PlanContext = {
@@ -64,7 +68,7 @@ export function planWithPeers(before: State | undefined, given: PlanInput): Plan
       recheckAt = Math.min(recheckAt, at > input.now ? at : input.now + OVERDUE_MS)
     },
   }
-  const state = initialState(before, context)
+  const state = withoutOtherGroups(initialState(before, context), context)
   const unlinked = new Map<NodeName, UnlinkedPeer>()
   const planned = Object.entries(input.topologies).map(([topology, config]) => {
     const decided = decideRemovals(evaluateTopology(topology, config, state, context), context)

@@ -38,6 +38,8 @@ export interface PlanTopology extends Dialable {
   policy: Policy
   /** Which members this node connects to. @default 'full' */
   mesh?: MeshShape | undefined
+  /** With `basename`, this node plans only for the nodes that share its name before the `@`. @default no groups */
+  groupBy?: 'basename' | undefined
   /** The observations since the last call. An observation that was passed before is ignored. */
   observations: readonly Observation[]
 }

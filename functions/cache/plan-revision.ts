@@ -28,8 +28,10 @@ function workingDigestOf({ sources }: TopologyCache, snapshot: MembersSnapshot):
 
 /** Omits the options of the sources, which may have secrets. */
 function hashOf({ config, sources }: TopologyCache, digest: bigint): string {
-  const { intervalMs, policy, mesh, hosts, allow } = config
-  return hash64(JSON.stringify([String(digest), sources.map(summaryOf), intervalMs, policy, mesh, hosts, allow]))
+  const { intervalMs, policy, mesh, hosts, allow, groupBy } = config
+  // Without `groupBy`, the revision is the same as on an instance of an earlier release.
+  const rules = [intervalMs, policy, mesh, hosts, allow, ...(groupBy ? [groupBy] : [])]
+  return hash64(JSON.stringify([String(digest), sources.map(summaryOf), ...rules]))
 }
 
 function summaryOf(source: CachedSource): unknown[] {

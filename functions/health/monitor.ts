@@ -1,5 +1,6 @@
 // The health of each topology, as this instance knows it. The route, the page, the metrics and the log all read it
 // here. The monitor queries no source or store, and no plan depends on a report.
+import { deriveGroupedHealth } from '../../core/health/groups.ts'
 import { type Health, deriveHealth } from '../../core/health/health.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -51,7 +52,8 @@ export function createHealthMonitor({ registryOf, now, log, warns, saved }: Moni
   }
 
   function of(cache: TopologyCache): Health {
-    const health = deriveHealth(healthInputOf(cache, { registry: registryOf(cache), kept: reportsOf(cache) }, now()))
+    const derive = cache.config.groupBy ? deriveGroupedHealth : deriveHealth
+    const health = derive(healthInputOf(cache, { registry: registryOf(cache), kept: reportsOf(cache) }, now()))
     if (!isCurrent(cache, now())) return health
     logChange(cache.topology, health)
     const key = `warning ${cache.topology}`

@@ -15,6 +15,7 @@ export type MemberHealth = HealthDocument['members'][number]
 export const KINDS = { connected: 'ok', degraded: 'bad', unknown: 'wait', leaving: 'soft' } as const
 
 const MAX_REASONS = 10
+const MAX_GROUPS = 10
 
 /** The verdict, and below it the reasons that it does not state. */
 export function describeVerdict({ status, message, reasons }: HealthDocument): Html {
@@ -22,8 +23,22 @@ export function describeVerdict({ status, message, reasons }: HealthDocument): H
   return html`<p class="verdict ${KINDS[status]}">${message}</p>${others.length > 0 && html`<ul class="causes">${others}</ul>`}`
 }
 
-/** Draws the mesh. Undefined if there is nothing to draw, or if the reports cannot tell which connections exist. */
+/** Draws the mesh, or with `groupBy` that of each group. */
 export function drawHealth(health: HealthDocument): Html | undefined {
+  if (health.groups === undefined) return drawMesh(health)
+  const byName = new Map(health.members.map((member) => [member.node, member]))
+  const pictures = health.groups.slice(0, MAX_GROUPS).map(({ name, nodes }) => {
+    const members = nodes.flatMap((node) => byName.get(node) ?? [])
+    const own = new Set(nodes)
+    const reasons = health.reasons.filter((reason) => reason.nodes.some((node) => own.has(node)))
+    const picture = drawMesh({ ...health, members, reasons })
+    return html`${picture && html`<h3>${name}</h3>${picture}`}`
+  })
+  return html`${pictures}`
+}
+
+/** Undefined if there is nothing to draw, or if the reports cannot tell which connections exist. */
+function drawMesh(health: HealthDocument): Html | undefined {
   const members = health.members.filter(({ status }) => status !== 'leaving')
   const isKnown = members.some(({ report }) => report?.missing)
   if (!isKnown || members.length < 2 || members.length > MAX_DETAILED_MEMBERS || health.mesh !== 'full')
