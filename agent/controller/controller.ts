@@ -215,9 +215,11 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
       const all = [...records.values()]
       const namesWhere = (holds: (record: NodeRecord) => unknown) => all.filter(holds).map(({ node }) => node)
       const silent = all.filter((record) => hasFallenSilent(record) && nodes.includes(record.node))
+      const drops = lostPairs.take(nodes, (a, b) => areLinked(views, a, b))
+      for (const record of all) if (drops.has(record.node)) table.update(record, { hasDropped: true })
       return {
         connected: nodes,
-        drops: lostPairs.take(nodes, (a, b) => areLinked(views, a, b)),
+        drops,
         stale: connected.staleness(),
         leaveNotices: leaveNotices.ages(),
         awake: new Set(namesWhere(({ isAwake }) => isAwake)),

@@ -141,6 +141,8 @@ export interface NodeProgress {
   readonly marking?: Promise<void> | undefined
   /** The `global:sync` that this attempt waits for. */
   readonly sync?: SyncProgress | undefined
+  /** Whether it has dropped out of the mesh since its last sync. */
+  readonly hasDropped?: boolean | undefined
   readonly boot?: BootProgress | undefined
   /** Whether this incarnation was reported as connected to a peer. That precedes `joinedAt` by a `global:sync`. */
   readonly hadPeer?: boolean
@@ -184,6 +186,7 @@ export interface NodeRecord extends NodeProgress {
 /** Resets the fields that describe one incarnation of a node. */
 export const NEW_INCARNATION: Partial<NodeRecord> = {
   hadPeer: false,
+  hasDropped: false,
   joinedAt: undefined,
   stoppingAt: undefined,
   side: undefined,

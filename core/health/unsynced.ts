@@ -11,7 +11,7 @@ export const SYNC_OVERDUE_MS = 10_000
 /** The warning for such nodes. */
 export function describeUnsynced(nodes: readonly string[]): string {
   const advice = 'Check whether a member is dead or hangs. If none does, restart the node.'
-  return `Connected, but not joined, because global:sync has not ended: ${listNames(nodes)}. ${advice}`
+  return `Connected, but global:sync has not ended: ${listNames(nodes)}. ${advice}`
 }
 
 /**

@@ -6,6 +6,8 @@
 //   a second singleton. The sync has no time limit, so a node gets the term as soon as its `global` works again.
 // - A node without peers gets the term only after it has probed each listed node that the controller has never seen.
 //   The controller may be the only one that is cut off.
+//
+// A node that has dropped out of the mesh keeps its term, but syncs again when it is back, so that a hang is reported.
 import { listNames } from '../../../core/common/excerpt.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import { describeUnsynced, SYNC_OVERDUE_MS } from '../../../core/health/unsynced.ts'
@@ -108,6 +110,13 @@ export function createJoinedMarks(context: ClusterContext, { log, onChange }: { 
     if (handleOf(record) === handle && isDue(record)) await mark(record)
   }
 
+  async function syncAfterDrop(record: NodeRecord): Promise<void> {
+    const handle = handleOf(record)
+    if (handle === undefined) return
+    table.update(record, { hasDropped: false })
+    await syncGlobal(record, handle)
+  }
+
   return {
     findPeers,
     mark,
@@ -116,9 +125,11 @@ export function createJoinedMarks(context: ClusterContext, { log, onChange }: { 
     markIfJoined(record: NodeRecord): void {
       // A sync with a peer that has turned out to be a JavaScript node would never end.
       if (record.sync?.members.every(hasGlobal) === false) record.sync.cancel()
-      if (record.marking !== undefined || !isDue(record)) return
+      const isBack = record.hasDropped && record.joinedAt !== undefined && isJoined(record.node, facts())
+      if (record.marking !== undefined || !(isBack || isDue(record))) return
       const end = () => table.update(record, { marking: undefined })
-      table.update(record, { marking: markAfterCheck(record).then(end, end) })
+      const work = isBack ? syncAfterDrop(record) : markAfterCheck(record)
+      table.update(record, { marking: work.then(end, end) })
     },
 
     /** Waits briefly for the marks in progress, and warns of each sync that has not ended by then. */

@@ -7,7 +7,8 @@
 //
 // In a full mesh, two nodes that are not connected have no peer in common. So if their peers overlap, both ping those
 // first. A host resets a connection that it has closed, and the reports then reach nobody. Peers also overlap while
-// `global` completes a join, and then the pings cost one round trip.
+// `global` completes a join, and then the pings cost one round trip. If no reset arrives, and the other end says that it
+// has no such connection, the node closes it. A join over a half-open connection would leave `global` unsynchronized.
 //
 // If the peer's ping of this node's own name gets a response, another running node has that name. A dial would replace
 // its connection, with the same result.
@@ -17,11 +18,11 @@ import { isPersistent } from '../../../core/model/dial-errors.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Connection } from '../../../beam/connection.ts'
 import { dial } from '../../../beam/dial.ts'
-import { isTuple } from '../../../beam/etf/term.ts'
+import { atom, isTuple } from '../../../beam/etf/term.ts'
 import { createNode } from '../../../beam/node.ts'
 import { call } from '../../../beam/rpc.ts'
 import { withRingPrefix } from '../erlang/identity.ts'
-import { namesOf } from '../erlang/peer-links.ts'
+import { askForLinks, namesOf } from '../erlang/peer-links.ts'
 import { pingPeers } from '../erlang/ping-peers.ts'
 import { requireReachableMembers } from './join-probe.ts'
 
@@ -41,6 +42,9 @@ interface Target {
   readonly members: ReadonlySet<NodeName>
   readonly signal: AbortSignal
 }
+
+/** The agent's connection to a node, and that node's peers. */
+type Side = readonly [Connection, readonly NodeName[]]
 
 // Longer than a round trip. A peer that is dead neither responds nor resets, and delays the dial by this much.
 const PING_MS = 1_000
@@ -63,15 +67,23 @@ export function createDialCheck({ cookie, tls }: Pick<BeamConfig, 'cookie' | 'tl
     try {
       const theirs = namesOf(await call(other, 'erlang', 'nodes', [], limits))
       const shared = theirs.filter((node) => node === self || ours.includes(node))
-      if (shared.length > 0) {
-        const ping = (relay: Connection) => pingPeers(relay, shared, { timeoutMs: PING_MS, signal })
-        const [, running] = await Promise.all([ping(own), ping(other)])
-        if (ours.length === 0 && running.has(self)) await refuseIfAlone(own, signal)
-      } else if (ours.length === 0 || theirs.length === 0) {
-        const [newcomer, contact] = ours.length === 0 ? [own, other] : [other, own]
-        const others = [...ours, ...theirs].filter((node) => members.has(node))
-        await requireReachableMembers({ newcomer, contact, members: others }, signal)
-      }
+      if (shared.length === 0) return await probeIfAlone([own, ours], [other, theirs], { members, signal })
+      const ping = (relay: Connection) => pingPeers(relay, shared, { timeoutMs: PING_MS, signal })
+      const [ownReplies, otherReplies] = await Promise.all([ping(own), ping(other)])
+      if (ours.length === 0 && otherReplies.has(self)) await refuseIfAlone(own, signal)
+      const onlyToOwn = shared.filter((node) => (node === self || ownReplies.has(node)) && !otherReplies.has(node))
+      const onlyToOther = shared.filter((node) => node !== self && otherReplies.has(node) && !ownReplies.has(node))
+      const closed = await Promise.all([
+        closeHalfOpen(own, onlyToOther, { relay: other, signal }),
+        closeHalfOpen(other, onlyToOwn, { relay: own, signal }),
+      ])
+      if (!closed.includes(true)) return
+      // What has silenced a connection may last.
+      const sideOf = async (node: Connection): Promise<Side> => [
+        node,
+        namesOf(await call(node, 'erlang', 'nodes', [], limits)),
+      ]
+      await probeIfAlone(await sideOf(own), await sideOf(other), { members, signal })
     } finally {
       other.close()
     }
@@ -95,6 +107,31 @@ export function createDialCheck({ cookie, tls }: Pick<BeamConfig, 'cookie' | 'tl
       }
     },
   }
+}
+
+async function probeIfAlone(
+  [own, ours]: Side,
+  [other, theirs]: Side,
+  { members, signal }: Pick<Target, 'members' | 'signal'>,
+): Promise<void> {
+  if (ours.length > 0 && theirs.length > 0) return
+  const [newcomer, contact] = ours.length === 0 ? [own, other] : [other, own]
+  const others = [...ours, ...theirs].filter((node) => members.has(node))
+  await requireReachableMembers({ newcomer, contact, members: others }, signal)
+}
+
+/** Closes the connections to those of these silent peers that tell the relay that they have none. */
+async function closeHalfOpen(
+  holder: Connection,
+  silent: readonly NodeName[],
+  { relay, signal }: { relay: Connection; signal: AbortSignal },
+): Promise<boolean> {
+  const links = await askForLinks(relay, silent, { timeoutMs: PING_MS, signal })
+  const halfOpen = [...links].filter(([, peers]) => !('code' in peers) && !peers.includes(holder.peer))
+  for (const [node] of halfOpen) {
+    await call(holder, 'erlang', 'disconnect_node', [atom(node)], { timeoutMs: CALL_MS, signal })
+  }
+  return halfOpen.length > 0
 }
 
 /** Reads the connections again, because the peer may have connected this very node meanwhile. */

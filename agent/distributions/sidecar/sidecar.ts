@@ -99,6 +99,7 @@ export function createSidecar(
   function noteUp(node: NodeName): void {
     diagnosis.forget(node)
     dialCheck.forget(node)
+    syncCheck.noteUp(node)
     ownDisconnects.noteUp(node)
   }
 

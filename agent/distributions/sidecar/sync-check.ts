@@ -1,5 +1,5 @@
-// Checks once for each start of a node that its `global:sync` ends. After a quick restart it can hang although all
-// connections are up (erlang/otp#9112), and the node then lacks the cluster's global names.
+// Checks that a node's `global:sync` ends: once for each start, and after a peer has returned. It can hang although all
+// connections are up, as after a quick restart (erlang/otp#9112), and the node then lacks the cluster's global names.
 import type { Connection } from '../../../beam/connection.ts'
 import { atom } from '../../../beam/etf/term.ts'
 import { evaluate } from '../../../beam/rpc.ts'
@@ -11,8 +11,10 @@ import type { Log } from '../../../runtime/log.ts'
 
 /** The check of one sidecar. */
 export interface SyncCheck {
-  /** Starts the check, unless this connection to the node has had it. Call it when the node has a peer. */
+  /** Starts the check if it is due, and none is running. Call it when the node has a peer. */
   start(connection: Connection): void
+  /** Call it when a peer is connected. If it was connected before, another check is due. */
+  noteUp(peer: NodeName): void
   /** The node, while its sync hangs. */
   readonly unsynced: () => NodeName[]
 }
@@ -41,6 +43,9 @@ export const SYNC = `
 /** Creates the check. It ends with `signal`. */
 export function createSyncCheck({ members, clock, log, signal }: SyncCheckOptions): SyncCheck {
   let checked: Connection | undefined
+  let hasPeerReturned = false
+  let seen = new Set<NodeName>()
+  const running = new Set<Connection>()
   const overdue = new Set<Connection>()
 
   async function warnUnless(ended: AbortSignal, connection: Connection): Promise<void> {
@@ -53,6 +58,7 @@ export function createSyncCheck({ members, clock, log, signal }: SyncCheckOption
   async function check(connection: Connection): Promise<void> {
     await clock.sleep(DELAY_MS, signal)
     if (signal.aborted) return
+    hasPeerReturned = false
     const ended = new AbortController()
     void warnUnless(ended.signal, connection)
     try {
@@ -71,8 +77,17 @@ export function createSyncCheck({ members, clock, log, signal }: SyncCheckOption
     unsynced: () => Array.from(overdue, ({ peer }) => peer),
 
     start(connection) {
-      if (connection !== checked) void check(connection)
+      if (running.has(connection) || (connection === checked && !hasPeerReturned)) return
       checked = connection
+      running.add(connection)
+      void check(connection).finally(() => running.delete(connection))
+    },
+
+    noteUp(peer) {
+      hasPeerReturned ||= seen.has(peer)
+      // Forgets the nodes that are not members, apart from this one, which a plan may not list yet.
+      const known = members()
+      seen = new Set([peer, ...[...seen].filter((node) => known.has(node))])
     },
   }
 }
