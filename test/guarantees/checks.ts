@@ -27,6 +27,9 @@ const HEALTH_INTERVAL_MS = 500
 const PENDING_DIALS = `{ok, Nodes} = net_kernel:nodes_info(),
   [Node || {Node, Info} <- Nodes, not lists:member({state, up}, Info), lists:member({type, normal}, Info)]`
 
+const REGISTER_NAME = 'spawn(fun() -> global:register_name({check, node()}, self()), timer:sleep(infinity) end)'
+const UNSEEN_NAMES = '[Node || Node <- nodes([this, visible]), global:whereis_name({check, Node}) =:= undefined]'
+
 export function createChecks(cluster: Cluster) {
   const { site, deployment, node } = cluster
   const verdictAt = (host?: number) => deployment.verdict(host && node(host))
@@ -116,9 +119,35 @@ export function createChecks(cluster: Cluster) {
     await until(`the health to ${what}`, fits, { hint: () => text, intervalMs: HEALTH_INTERVAL_MS })
   }
 
+  /** Makes each node register a global name, and waits until it and its peers see that, or until `isExcused`. */
+  async function untilNamesSeen(isExcused = async () => false): Promise<void> {
+    const nodes = cluster.nodes().map(node)
+    await Promise.all(nodes.map(({ evaluate }) => evaluate(REGISTER_NAME)))
+    let unseen: string[] = []
+    async function areSeen(): Promise<boolean> {
+      unseen = await Promise.all(nodes.map(({ evaluate }) => evaluate(UNSEEN_NAMES)))
+      return unseen.every((names) => names === '[]') || (await isExcused())
+    }
+    const hint = () => nodes.map((each, index) => `${each.node} lacks ${unseen[index]}`).join(', ')
+    await until('all nodes to see all global names', areSeen, { hint, intervalMs: LOOKUP_INTERVAL_MS })
+  }
+
+  /** Whether the health, or without one the verdict at a node, says that `global` has not synced. */
+  async function isHangReported(): Promise<boolean> {
+    await cluster.runJobs()
+    const verdicts = async () => (await Promise.all(cluster.nodes().map(verdictAt))).map(({ text }) => text).join()
+    return /global(:sync)? has not (synced|ended)/.test(wholeHealth ? await wholeHealth() : await verdicts())
+  }
+
   return {
     mesh,
     rounds,
+
+    /** Guarantee 1: `global` works. */
+    synced: () => untilNamesSeen(),
+
+    /** Guarantees 1 and 5: `global` works, or rollcall says otherwise. OTP has races that no caller can prevent. */
+    syncedOrReported: () => untilNamesSeen(isHangReported),
 
     /** Makes each instance of the clients' discovery function cache the present list, as a monitor's requests do. */
     async warmCaches(): Promise<void> {

@@ -67,6 +67,13 @@ export const EXCEPTIONS: readonly Exception[] = [
     scenarios: ['rolling deploy, with a registry, talking', 'scale to one and back, with a registry, talking'],
   },
   {
+    guarantee: 'True reports',
+    setups: ['cron', 'cron per node'],
+    reason: 'A job does not wait for `global` after a node has returned, so it does not report a sync that hangs then',
+    checks: ['syncedOrReported'],
+    scenarios: ['lock request that arrives with the end of its connection'],
+  },
+  {
     guarantee: 'Readiness causes no outage',
     setups: ['function'],
     reason:

@@ -70,6 +70,7 @@ export function testCell(cell: Cell, programs: Programs): Promise<void> {
   return withCluster(cell, programs, async (cluster) => {
     const checks = withExceptions(createChecks(cluster), { setup: setup.name, scenario: scenario.name })
     await scenario.run(cluster, checks, setup)
+    await checks.syncedOrReported()
     assert.doesNotMatch(cluster.logLines().join('\n'), /bug in rollcall/)
   })
 }

@@ -1,6 +1,6 @@
 // A node, a host or the network between the nodes fails.
-import { HOLD_LOCK } from '../../peers/erlang/hanging-sync.ts'
-import { ROLLCALL_HOST } from '../lab/site.ts'
+import { HOLD_LOCK, provokeStaleLock } from '../../peers/erlang/hanging-sync.ts'
+import { nodeOf, ROLLCALL_HOST } from '../lab/site.ts'
 import type { Scenario } from '../scenario.ts'
 
 // With this, a closed socket is gone at once, as it is after some minutes. A resumed host then learns nothing from it.
@@ -135,6 +135,21 @@ export const FAULTS: readonly Scenario[] = [
       await expect.noHarm()
     },
   },
+  halfOpen('half-open connection', [1], [3]),
+  { ...halfOpen('partition that only one side has noticed', [1, 2], [3, 4]), slowIn: ['cron', 'cron per node'] },
+  {
+    name: 'lock request that arrives with the end of its connection',
+    slowIn: ['cron', 'cron per node'],
+    isTestOnly: true,
+    nodes: [1, 2, 3],
+    async run(cluster, expect, { name }) {
+      await expect.fine(1)
+      await provokeStaleLock(cluster.node(1), cluster.node(2))
+      await expect.mesh()
+      // An agent only reports the lock.
+      if (name.startsWith('function')) await expect.synced()
+    },
+  },
   {
     name: 'broken pair',
     slowIn: true,
@@ -183,3 +198,20 @@ export const FAULTS: readonly Scenario[] = [
     },
   },
 ]
+
+/** One end gives a silent connection up, and the other keeps it for the rest of the default `net_ticktime`. */
+function halfOpen(name: string, early: readonly number[], late: readonly number[]): Scenario {
+  return {
+    name,
+    slowIn: ['cron per node'],
+    nodes: [1, 2, 3, 4],
+    async run(cluster, expect) {
+      const heal = cluster.split(early, late)
+      const giveUp = late.map((host) => `erlang:disconnect_node('${nodeOf(host)}')`).join()
+      for (const host of early) await cluster.node(host).evaluate(giveUp)
+      await expect.rounds(2)
+      await expect.recovery(heal)
+      await expect.synced()
+    },
+  }
+}

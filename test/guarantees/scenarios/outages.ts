@@ -117,6 +117,24 @@ export const OUTAGES: readonly Scenario[] = [
     },
   },
   {
+    name: 'orderly restart at the start of an outage',
+    onlyIn: ['function'],
+    isTestOnly: true,
+    nodes: [1, 2, 3],
+    registry: {},
+    startLimitS: 30,
+    async run(cluster, expect) {
+      await expect.fine(1)
+      // The peers then learn of the outage only from a plan, which they have no reason to request.
+      for (const host of [1, 2]) await cluster.node(host).evaluate('sys:suspend(rollcall_lease)')
+      await cluster.killRollcall()
+      await cluster.stop(3)
+      await cluster.boot(3)
+      await expect.peersAtStart(3)
+      await expect.noHarm()
+    },
+  },
+  {
     name: 'restarts in turn while the function is cut off',
     isTestOnly: true,
     nodes: [1, 2],

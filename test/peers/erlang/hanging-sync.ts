@@ -1,3 +1,6 @@
+import { until } from '../../support/until.ts'
+import type { Peer } from './erlang.ts'
+
 // A sync needs this lock. A suspended `global` would block it too, but OTP does not recover from a reconnect meanwhile.
 export const HOLD_LOCK = `Caller = self(),
   register(lock_holder, spawn(fun() ->
@@ -19,4 +22,21 @@ export function reconnectDuringSync(peer: string): string {
     (fun Dial() -> net_kernel:connect_node('${peer}') orelse Dial() end)(),
     erlang:resume_process(Syncer),
     receive {'DOWN', Ended, _, _, _} -> ok end`
+}
+
+/**
+ * Does what a long pause does by chance: the node's `global` reads a request for its lock only after the peers have
+ * given the node up, and the peer that has made the request never releases the lock.
+ */
+export async function provokeStaleLock(node: Peer, peer: Peer): Promise<void> {
+  await node.evaluate('sys:suspend(global_name_server)')
+  await peer.evaluate(
+    `spawn(fun() -> global:set_lock({global, self()}, ['${node.node}'], 0), timer:sleep(infinity) end)`,
+  )
+  const hasRequest = `{messages, Messages} = process_info(whereis(global_name_server), messages),
+    [set_lock || {_, _, {set_lock, _}} <- Messages] =/= []`
+  await until('the request for the lock', async () => (await node.evaluate(hasRequest)) === 'true')
+  await node.evaluate(`[erlang:disconnect_node(Peer) || Peer <- nodes()],
+    (fun Wait() -> nodes() =:= [] orelse Wait() end)(),
+    sys:resume(global_name_server)`)
 }
