@@ -24,6 +24,7 @@ interface PolicyRule {
 
 const NUMBER: ValueType = { accepts: isNumber, description: 'a number' }
 const DURATION: ValueType = { accepts: isNumber, description: 'a number of ms' }
+const GROUPING = oneOf('basename')
 
 const POLICY_RULES: Readonly<Record<keyof Policy, PolicyRule>> = {
   disconnect: { type: oneOf('absent', 'never'), governsRemoval: true },
@@ -59,6 +60,9 @@ export function checkInput(given: PlanInput): CheckedInput {
     const path = `topologies.${quoteName(topology)}`
     if (!DURATION.accepts(settings.intervalMs)) {
       report(describe(`${path}.intervalMs`, settings.intervalMs, DURATION), { governsRemoval: false, topology })
+    }
+    if (settings.groupBy !== undefined && !GROUPING.accepts(settings.groupBy)) {
+      report(describe(`${path}.groupBy`, settings.groupBy, GROUPING), { governsRemoval: false, topology })
     }
     // `plan` throws `usage` without a policy.
     if (!settings.policy) return settings
