@@ -39,7 +39,11 @@ interface ClientSettings {
   readonly registers: boolean
 }
 
-const POSITION = 'after those that peers address on nodeup, and before singletons and the endpoint'
+const POSITION = 'after those that peers address on nodeup, and before the endpoint'
+const SINGLETONS = [
+  'Put singletons with a global name after the endpoint: beside a dead host, registering one blocks for a minute.',
+  'The first requests may then find no singleton.',
+]
 const NO_REGISTRY = 'Without a registry source, the status is often unknown on this host: docs/guides/health.md#limits.'
 const NO_PROJECT =
   'No BEAM project was found here, so the steps are for Elixir. For Erlang and Gleam, see clients/erlang/README.md. ' +
@@ -63,7 +67,7 @@ export function clientSteps({ host, directory, served, project, release }: Clien
     language === undefined && NO_PROJECT,
     others.length > 0 && `These lines are for the topology ${settings.topology}. Each node joins one topology.`,
     clusterings.length > 0 &&
-      'Remove the old clustering library once the nodes connect. dns_cluster may stay: docs/guides/migrating.md.',
+      'Remove the old clustering library once the nodes connect, unless it is dns_cluster: docs/guides/migrating.md.',
     isServerless && !settings.registers && NO_REGISTRY,
     isServerless && sources.some(usesPublicDns) && 'On this host, the dns source resolves only public names.',
     ...new Set(Object.values(release.compared).flatMap(({ warnings }) => warnings)),
@@ -109,6 +113,7 @@ function elixirSteps({ path, topology, registers }: ClientSettings): Step[] {
       ...(registers ? [' register: true,'] : []),
       ` topology: ${topology.replaceAll('#', '\\#')}}`,
     ]),
+    SINGLETONS,
   ]
 }
 
@@ -126,6 +131,7 @@ function erlangSteps({ path, topology, registers }: ClientSettings): Step[] {
       `    topology => ${topology}`,
       '})',
     ]),
+    SINGLETONS,
   ]
 }
 
@@ -141,6 +147,7 @@ function gleamSteps({ directory, path }: ClientSettings): Step[] {
       ]),
       'If you have no supervisor, copy the main module from clients/erlang/README.md.',
     ],
+    SINGLETONS,
   ]
 }
 

@@ -5,7 +5,8 @@ defmodule Shop.Application do
   def start(_type, _args) do
     children = [
       # Processes that peers address on nodeup, such as Phoenix.PubSub, go above the client.
-      # Singletons and the endpoint go below it, because its start waits for the peers.
+      # The endpoint goes below it, because its start waits for the peers.
+      # Singletons go last: beside a dead host, registering a global name blocks for a minute.
       {:rollcall,
        url: System.get_env("ROLLCALL_URL"),
        token: fn -> System.get_env("ROLLCALL_TOKEN") end,
