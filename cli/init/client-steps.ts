@@ -40,10 +40,8 @@ interface ClientSettings {
 }
 
 const POSITION = 'after those that peers address on nodeup, and before the endpoint'
-const SINGLETONS = [
-  'Put singletons with a global name after the endpoint: beside a dead host, registering one blocks for a minute.',
-  'The first requests may then find no singleton.',
-]
+const SINGLETONS =
+  'Put singletons after the endpoint: beside a dead host, taking a global name blocks for a minute. Early requests may find none.'
 const NO_REGISTRY = 'Without a registry source, the status is often unknown on this host: docs/guides/health.md#limits.'
 const NO_PROJECT =
   'No BEAM project was found here, so the steps are for Elixir. For Erlang and Gleam, see clients/erlang/README.md. ' +
@@ -106,14 +104,16 @@ function usesPublicDns(source: RawConfig): boolean {
 function elixirSteps({ path, topology, registers }: ClientSettings): Step[] {
   return [
     section('In mix.exs, add the dependency:', [`{:rollcall, path: "${path}"}`]),
-    section(`In application.ex, add this child ${POSITION}:`, [
-      '{:rollcall,',
-      ' url: System.get_env("ROLLCALL_URL"),',
-      ' token: fn -> System.get_env("ROLLCALL_TOKEN") end,',
-      ...(registers ? [' register: true,'] : []),
-      ` topology: ${topology.replaceAll('#', '\\#')}}`,
-    ]),
-    SINGLETONS,
+    [
+      ...section(`In application.ex, add this child ${POSITION}:`, [
+        '{:rollcall,',
+        ' url: System.get_env("ROLLCALL_URL"),',
+        ' token: fn -> System.get_env("ROLLCALL_TOKEN") end,',
+        ...(registers ? [' register: true,'] : []),
+        ` topology: ${topology.replaceAll('#', '\\#')}}`,
+      ]),
+      SINGLETONS,
+    ],
   ]
 }
 
@@ -123,15 +123,17 @@ function erlangSteps({ path, topology, registers }: ClientSettings): Step[] {
       `{project_app_dirs, ["apps/*", "lib/*", ".", "${path}"]}.`,
     ]),
     ['In your .app.src, add rollcall to applications.'],
-    section(`In your supervisor, add this child ${POSITION}:`, [
-      'rollcall:child_spec(#{',
-      '    url => os:getenv("ROLLCALL_URL", ""),',
-      '    token => fun() -> os:getenv("ROLLCALL_TOKEN", "") end,',
-      ...(registers ? ['    register => true,'] : []),
-      `    topology => ${topology}`,
-      '})',
-    ]),
-    SINGLETONS,
+    [
+      ...section(`In your supervisor, add this child ${POSITION}:`, [
+        'rollcall:child_spec(#{',
+        '    url => os:getenv("ROLLCALL_URL", ""),',
+        '    token => fun() -> os:getenv("ROLLCALL_TOKEN", "") end,',
+        ...(registers ? ['    register => true,'] : []),
+        `    topology => ${topology}`,
+        '})',
+      ]),
+      SINGLETONS,
+    ],
   ]
 }
 
@@ -146,8 +148,8 @@ function gleamSteps({ directory, path }: ClientSettings): Step[] {
         '|> supervisor.add(cluster.supervised())',
       ]),
       'If you have no supervisor, copy the main module from clients/erlang/README.md.',
+      SINGLETONS,
     ],
-    SINGLETONS,
   ]
 }
 
