@@ -123,3 +123,24 @@ test('a registry gets a warning only if no token may register with it', async (t
     }
   }
 })
+
+test('groupBy gets a warning only if the sources give all nodes one basename', async (t) => {
+  const dns = (basename?: string, name = 'dns') => ({ dns: { query: 'app.internal', basename, name } })
+  const controller = { distribution: { beam: { mode: 'controller', cookie: 'secret' } } }
+  const sidecar = { node: 'shop@10.0.0.1', distribution: { beam: { cookie: 'secret' } } }
+  for (const [rest, sources, count] of [
+    [{}, [dns('shop')], 1],
+    [sidecar, [dns()], 1],
+    [controller, [dns('shop')], 1],
+    [{}, [dns('shop'), { registry: {} }], 0],
+    [{}, [dns('blue'), dns('green', 'other')], 0],
+    [controller, [dns('shop-*')], 0],
+  ] as const) {
+    // The JSON is for a function, which cannot ask the nodes for their names.
+    for (const json of rest === controller ? [false] : [false, true]) {
+      const { code, lines } = await printed(t, { ...rest, topologies: { web: { sources, groupBy: 'basename' } } }, json)
+      const warnings = lines.filter((line) => line.includes('topologies.web.groupBy: it has no effect'))
+      assert.deepEqual([code, warnings.length], [0, count], JSON.stringify([rest, sources]))
+    }
+  }
+})

@@ -336,6 +336,30 @@ it('a node whose sync hangs is unknown, and degraded if its next report says so 
   assert.deepEqual(cluster.verdict(), ['connected'])
 })
 
+it('of the nodes that have not synced since a peer returned, the one that all wait for is named', () => {
+  const cases = [
+    [{ [A]: [B], [B]: [A, C], [C]: [B] }, B],
+    // That node may have no client, or an older one.
+    [{ [A]: [C], [B]: [C] }, C],
+    [{ [B]: [A] }, B],
+  ] as const
+  for (const [waiting, expected] of cases) {
+    const cluster = createCluster(THREE)
+    function report(): void {
+      cluster.pass(5_000)
+      for (const [node, unsyncedWith] of Object.entries(waiting)) {
+        cluster.send(node, parseReport({ ...reportOf(node, THREE, WHOLE), unsynced: true, unsyncedWith }))
+      }
+    }
+    cluster.run(10, WHOLE)
+    report()
+    assert.equal(cluster.health().status, 'unknown')
+    report()
+    assert.deepEqual(cluster.verdict().slice(0, 2), ['degraded', `not_synced ${expected}`])
+    assert.ok(cluster.health().message.startsWith(`Restart ${expected}:`))
+  }
+})
+
 it('a sync that waits for a silent node is the fault of that node, listed or not', () => {
   const reports = [
     { ...reportOf(C, THREE, WHOLE), silent: ['app@unlisted'] },

@@ -56,13 +56,15 @@ interface BuildOptions {
   readonly envScript?: string
   /** The directory of the Erlang client's `mix.exs`, if the application depends on the client. */
   readonly client?: string
+  /** Further variables of the build. */
+  readonly env?: Readonly<Record<string, string>>
 }
 
 /** Builds the release `app`. `source` defines the application `App`. `vmArgs` are the lines of `rel/vm.args.eex`. */
 export async function buildRelease(
   source: string,
   vmArgs: readonly string[] = [],
-  { envScript = '', client }: BuildOptions = {},
+  { envScript = '', client, env: buildEnv }: BuildOptions = {},
 ): Promise<BuiltRelease> {
   const cwd = await mkdtemp(join(tmpdir(), 'rollcall-release-'))
   await mkdir(join(cwd, 'rel'))
@@ -75,7 +77,7 @@ export async function buildRelease(
   }
   await Promise.all(Object.entries(files).map(([name, text]) => writeFile(join(cwd, name), text)))
   const common = { ...environmentOf(ELIXIR_OTP), MIX_ENV: 'prod', MIX_HOME: cwd, LANG: 'C.UTF-8' }
-  await promisify(execFile)('mix', ['release', '--path', 'release'], { cwd, env: common })
+  await promisify(execFile)('mix', ['release', '--path', 'release'], { cwd, env: { ...common, ...buildEnv } })
   const program = join(cwd, 'release/bin/app')
   const all: RunningRelease[] = []
 

@@ -95,13 +95,15 @@ for (const otp of joinReleases) {
       await Promise.all([assertUnready({}, [2]), assertUnready({ policy: { minPeers: 3 } }, [])])
     })
 
-    it('is true with neither distribution nor a URL, and false with only one of them', async (t) => {
+    it('is true with neither distribution nor a URL or with ignore, and false with only one of the two', async (t) => {
       const { boot } = await openCluster(t, { otp })
       const [local, named] = await Promise.all([boot('a@127.0.0.1', { isDistributed: false }), boot('b@127.0.0.1')])
       const ready = (options: string) => `ignore = rollcall:start_link(${options}), maps:get(ready, rollcall:status())`
       assert.equal(await local.evaluate(ready('nil')), 'true')
       assert.equal(await local.evaluate(ready(`#{url => "${await nowhere()}", topology => web}`)), 'false')
+      assert.equal(await named.evaluate(ready('ignore')), 'true')
       assert.equal(await named.evaluate(ready('#{url => ignore}')), 'false')
+      assert.equal(await named.evaluate(ready('nil')), 'false')
     })
 
     it('outlasts being delisted and a restart by the supervisor, and ends with leave()', async (t) => {

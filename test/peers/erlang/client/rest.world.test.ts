@@ -247,17 +247,22 @@ describe('between two renewals, a member', labSuite(otp), () => {
 })
 
 describe('a removal that is not carried out', labSuite(otp), () => {
-  it('is tried again without plans', async (t) => {
+  it('is tried again without plans, and is a warning only then', async (t) => {
     const { lab, second, deploy, settled, untilRest } = await setUp(t)
     deploy({ drain: '1s' })
     const [one] = await settled([1])
     await loadChanged(one, 'rollcall_leaving', ['EVICT_AGAIN, 60000', 'EVICT_AGAIN, 1000'])
+    await one.evaluate('logger:set_module_level(rollcall_report, info)')
     const stubborn = await lab.boot(2, { client: 'none' })
     await stubborn.evaluate('register(rollcall_agent, spawn(timer, sleep, [infinity]))')
     second.say(complete(one.node, stubborn.node))
     await untilFullMesh([one, stubborn])
     second.say(complete(one.node, { node: stubborn.node, status: 'leaving' }))
     await untilStatus(one, 'troubles', /Did not remove/)
+    const levels = async () =>
+      Array.from((await logOf(one)).matchAll(/=(\w+) REPORT.*\nrollcall: Did not remove/g), ([, level]) => level)
+    await until('the warning', async () => (await levels()).includes('WARNING'))
+    assert.deepEqual(await levels(), ['INFO', 'WARNING'])
     await untilRest(1)
     await stubborn.evaluate('unregister(rollcall_agent)')
     await until('the eviction', async () => (await stubborn.evaluate('nodes()')) === '[]')

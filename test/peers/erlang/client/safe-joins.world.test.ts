@@ -113,6 +113,23 @@ for (const otp of joinReleases) {
       assert.equal(await added.evaluate('nodes()'), `['${member.node}']`)
     })
 
+    it('only its own group under groupBy, as do released clients', { skip: missingClient('0.6.0') }, async (t) => {
+      const lab = await openLab(t, otp, { web: { groupBy: 'basename' } })
+      const groups = { blue: ['0.3.0', 'current'], green: ['0.5.0', '0.6.0'] } as const
+      const peers = []
+      for (const [basename, clients] of Object.entries(groups)) {
+        for (const client of clients) {
+          const number = peers.length + 1
+          const peer = await lab.boot(number, { client, name: `${basename}@${lab.host(number).address}` })
+          await lab.start(peer)
+          peers.push(peer)
+        }
+      }
+      for (const peer of peers) await untilStatus(peer, 'formed', 'true')
+      await Promise.all([peers.slice(0, 2), peers.slice(2)].map((group) => untilFullMesh(group)))
+      assert.equal(await lossesOf(peers), 0)
+    })
+
     for (const { client, commit } of MIXES) {
       const skip = missingClient(client)
       it(`the client of ${client} through ${commit ? 'its own' : "today's"} function`, { skip }, async (t) => {

@@ -63,3 +63,15 @@ test('a short-lived node with its own basename leaves the topology formed when i
   await controller.emits('nodedown', ({ node }) => node === runner.node)
   assert.match(await lab.get('/readyz'), /^200/)
 })
+
+test('with groupBy, a controller and a sidecar keep the basenames apart', LAB_TEST, async (t) => {
+  const lab = await openLab(t, 6)
+  const start = (basename: string, numbers: number[]) => Promise.all(numbers.map((each) => lab.start(each, basename)))
+  const [blue, green, red] = await Promise.all([start('shop-1', [1, 2]), start('shop-2', [3, 4]), start('red', [5, 6])])
+  const controller = await lab.control({ basename: 'shop-*', topology: { groupBy: 'basename' } })
+  const sources = [{ static: { nodes: [...blue, ...red].map(({ node }) => node) } }]
+  const sidecar = await lab.control({ basename: 'red', sidecarOf: 5, topology: { groupBy: 'basename', sources } })
+  for (const agent of [controller, sidecar]) await agent.emits('formed')
+  for (const group of [blue, green, red]) await lab.untilFullMesh(group)
+  for (const { evaluate } of [...blue, ...green, ...red]) assert.equal(await evaluate('length(nodes())'), '1')
+})
