@@ -250,8 +250,9 @@ function findUnknown(names: ReadonlySet<NodeName>, findings: Findings): Map<Node
   for (const node of names) {
     if (faulty.has(node) || unknown.has(node)) continue
     const reporter = reporters.get(node)
+    const isSyncExplained = reporter?.silent?.length || reporter?.unsyncedWith?.some((peer) => faulty.has(peer))
     if (reporter === undefined) unknown.set(node, reportOf(node) ? 'old_report' : 'no_report')
-    else if (reporter.unsynced && !reporter.silent?.length) unknown.set(node, 'pending')
+    else if (reporter.unsynced && !isSyncExplained) unknown.set(node, 'pending')
     else if (!reporter.namesAll && !placed.has(node)) unknown.set(node, 'incomplete_report')
   }
   // All nodes lack a member that they have yet to hear of, so they are named only if that member is not.

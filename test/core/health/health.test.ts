@@ -355,7 +355,7 @@ it('of the nodes that have not synced since a peer returned, the one that all wa
     report()
     assert.equal(cluster.health().status, 'unknown')
     report()
-    assert.deepEqual(cluster.verdict().slice(0, 2), ['degraded', `not_synced ${expected}`])
+    assert.deepEqual(cluster.verdict(), ['degraded', `not_synced ${expected}`])
     assert.ok(cluster.health().message.startsWith(`Restart ${expected}:`))
   }
 })

@@ -21,7 +21,9 @@ takes_part(Group, Node) ->
 -spec find_unsynced() -> {unsynced | blocked, [node()]}.
 find_unsynced() ->
     Own = rollcall_group:own(),
-    Pending = [Node || takes_part(Own, node()), Node <- pending()],
+    %% With `global_groups', a peer in another group never syncs.
+    SyncsWithAll = takes_part(Own, node()) andalso application:get_env(kernel, global_groups, []) =:= [],
+    Pending = [Node || SyncsWithAll, Node <- pending()],
     case Pending =/= [] andalso lists:any(fun has_silent_peer/1, [node(), hd(Pending)]) of
         true -> {blocked, Pending};
         false -> {unsynced, [Node || Node <- Pending, takes_part(Own, Node)]}

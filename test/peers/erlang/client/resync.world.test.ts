@@ -67,6 +67,15 @@ for (const otp of joinReleases) {
       }
     })
 
+    it('raises no alarm for a peer that never syncs by design', async (t) => {
+      const lab = await openLab(t, otp, { listed: [1, 2] })
+      const [node] = await lab.cluster([1])
+      await untilStatus(node, 'joined', 'true')
+      const apart = await lab.boot(2, { client: 'none', flags: ['-connect_all', 'false'] })
+      await node.evaluate(`true = net_kernel:connect_node('${apart.node}')`)
+      assert.equal(await node.evaluate('rollcall_global:find_unsynced()'), '{unsynced,[]}')
+    })
+
     it('releases a stale lock with one disconnect, and says so', async (t) => {
       const { peers } = await setUp(t, [1, 2])
       await provokeStaleLock(peers[0], peers[1])
