@@ -143,7 +143,8 @@ export const FAULTS: readonly Scenario[] = [
     isTestOnly: true,
     nodes: [1, 2, 3],
     async run(cluster, expect, { name }) {
-      await expect.fine(1)
+      // An agent's first check of `global` must be over.
+      await expect.rounds()
       await provokeStaleLock(cluster.node(1), cluster.node(2))
       await expect.mesh()
       // An agent only reports the lock.

@@ -208,6 +208,20 @@ describe('between two renewals, a member', labSuite(otp), () => {
     })
   }
 
+  it('redials a peer that has shut down without a request, an event or a trouble', async (t) => {
+    const { settled, betweenRenewals } = await setUp(t)
+    const [one, , stopping] = await settled([1, 2, 3])
+    const failure = '{rollcall_view, awaits_restart, 2}'
+    await one.evaluate(`1 = erlang:trace_pattern(${failure}, true, [call_count])`)
+    const requests = await betweenRenewals(one, async () => {
+      await stopping.stop()
+      const hasRedialled = `element(2, erlang:trace_info(${failure}, call_count)) >= 2`
+      await until('two failed dials', async () => (await one.evaluate(hasRedialled)) === 'true')
+      assert.deepEqual([await failedDials(one), await statusOf(one, 'troubles')], [0, '#{}'])
+    })
+    assert.deepEqual(requests, [])
+  })
+
   it('plans at once when it has lost all its peers', async (t) => {
     const { settled, betweenRenewals } = await setUp(t)
     const [one, two] = await settled([1, 2])
