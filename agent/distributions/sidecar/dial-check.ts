@@ -7,8 +7,8 @@
 //
 // In a full mesh, two nodes that are not connected have no peer in common. So if their peers overlap, both ping those
 // first. A host resets a connection that it has closed, and the reports then reach nobody. Peers also overlap while
-// `global` completes a join, and then the pings cost one round trip. If no reset arrives, and the other end says that it
-// has no such connection, the node closes it. A join over a half-open connection would leave `global` unsynchronized.
+// `global` completes a join, and then the pings cost one round trip. If no reset arrives, and the other end says that
+// it has no such connection, the node closes it. A join over a half-open one would leave `global` unsynchronized.
 //
 // If the peer's ping of this node's own name gets a response, another running node has that name. A dial would replace
 // its connection, with the same result.

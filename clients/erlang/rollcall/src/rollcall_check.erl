@@ -134,7 +134,7 @@ conclude({ok, Dials}, {Ours, Theirs}, Other, Check) ->
     commit({without_guests(Ours), without_guests(Theirs)}, Dials, Other, Check).
 
 %% The hidden connection has proved this pair.
-probe_pair({#member{node = Node} = A, #member{node = Contact, group = #{contact := Contact}}}, _) when Node =:= node() ->
+probe_pair({A, #member{node = Contact, group = #{contact := Contact}}}, _) when A#member.node =:= node() ->
     {ok, {A, Contact}};
 %% A client makes the better probe.
 probe_pair({#member{has_client = false} = A, #member{has_client = true} = B}, HeadStart) ->

@@ -70,4 +70,5 @@ release(Peer, Before) ->
 
 %% The monitor differs each time that a process takes the lock.
 owners_on(Peer) ->
-    [{Pid, Monitor} || {_, _, Owners} <- ets:lookup(global_locks, global), {Pid, Monitor} <- Owners, node(Pid) =:= Peer].
+    Locks = ets:lookup(global_locks, global),
+    [{Pid, Monitor} || {_, _, Owners} <- Locks, {Pid, Monitor} <- Owners, node(Pid) =:= Peer].
