@@ -1,5 +1,6 @@
 // Finds the causes of missing connections. A node that is down is missed by every other node, and each side of a split
 // misses the whole other side, so the connections themselves would hide the cause.
+import { isPersistent } from '../model/dial-errors.ts'
 import type { NodeName } from '../model/node-name.ts'
 import { type Gap, type Reporter, vouchesFor } from './gaps.ts'
 
@@ -16,6 +17,9 @@ export interface Faults {
   readonly pairs: readonly Gap[]
 }
 
+// How the dials to a crashed node fail. Before the first one there is no code.
+const GONE = new Set([undefined, 'not_registered', 'node_stopping', 'epmd_unreachable', 'dns_nxdomain'])
+
 /** Explains `faults` in time linear in the number of members, apart from sorting the sides. */
 export function faultsOf(
   members: ReadonlySet<NodeName>,
@@ -24,11 +28,10 @@ export function faultsOf(
 ): Faults {
   if (faults.length === 0) return { reporters: current, out: new Set(), sides: [], across: [], pairs: [] }
   const reporters = new Map(current)
-  for (const { from, to, since } of faults) {
-    const other = current.get(to)
-    if (other !== undefined && other.at < since && (other.partial || vouchesFor(other, from))) reporters.delete(to)
-  }
-  const out = findOut(reporters, faults)
+  const losses = faults.filter((gap) => contradictsPeer(gap, current))
+  for (const { to } of losses) reporters.delete(to)
+  const lostAt = losses.reduce((latest, { since }) => Math.max(latest, since), -Infinity)
+  const out = findOut(reporters, faults, lostAt)
   const rest = faults.filter(({ from, to }) => !out.has(from) && !out.has(to))
   const sideOf = findSides(members, reporters)
   const isAcross = ({ from, to }: Gap) => sideOf.has(from) && sideOf.has(to) && sideOf.get(from) !== sideOf.get(to)
@@ -37,8 +40,22 @@ export function faultsOf(
   return { reporters, out, sides, across, pairs: rest.filter((gap) => !isAcross(gap)) }
 }
 
-function findOut(reporters: ReadonlyMap<NodeName, Reporter>, faults: readonly Gap[]): Set<NodeName> {
-  const isSeen = createIsSeen(reporters)
+/**
+ * Whether a fault has begun after the last report of the missing peer, and shows that report to be outdated. That takes
+ * a connection that has ended: a peer that has yet to hear of a new node is not at fault.
+ */
+function contradictsPeer({ from, to, code, since }: Gap, reporters: ReadonlyMap<NodeName, Reporter>): boolean {
+  const other = reporters.get(to)
+  if (other === undefined || other.at >= since) return false
+  if (GONE.has(code) || other.firstPeer === from) return true
+  // The peer runs. Its report may still count the node that this one has replaced.
+  if (isPersistent(code) && reporters.get(from)?.connected === 0) return false
+  return other.partial || vouchesFor(other, from)
+}
+
+function findOut(reporters: ReadonlyMap<NodeName, Reporter>, faults: readonly Gap[], lostAt: number): Set<NodeName> {
+  // A report from before a crash still has the dead node.
+  const isSeen = createIsSeen([...reporters.values()].filter(({ at }) => at >= lostAt))
   const isGone = (node: NodeName) => !reporters.has(node) && !isSeen(node)
   const isAlone = (node: NodeName) => reporters.get(node)?.connected === 0
   // The last node that runs is alone too, but it is not the one that is out.
@@ -46,8 +63,7 @@ function findOut(reporters: ReadonlyMap<NodeName, Reporter>, faults: readonly Ga
 }
 
 /** Returns whether any of these reports shows a connection to a member that has no report of its own. */
-function createIsSeen(reporters: ReadonlyMap<NodeName, Reporter>): (node: NodeName) => boolean {
-  const all = [...reporters.values()]
+function createIsSeen(all: readonly Reporter[]): (node: NodeName) => boolean {
   const firstPeers = new Set(all.map(({ firstPeer }) => firstPeer))
   const complete = all.filter(({ expectsAll, namesAll }) => expectsAll && namesAll)
   const misses = new Map<NodeName, number>()

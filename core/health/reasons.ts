@@ -33,7 +33,7 @@ export interface HealthReason {
 }
 
 const UNKNOWN = {
-  pending: (names: string) => `Waiting for ${names}, which may be starting or stopping.`,
+  pending: (names: string) => `Waiting for ${names}, which may be starting, stopping or reconnecting.`,
   no_report: (names: string) => `No report has arrived from ${names}.`,
   old_report: (names: string) => `No recent report has arrived from ${names}.`,
   incomplete_report: (names: string) => `Not all members are in the last report from ${names}.`,
@@ -61,8 +61,10 @@ export function describeFaults(faults: Faults, gaps: readonly Gap[]): HealthReas
   const dialsFrom = Map.groupBy(gaps, ({ from }) => from)
   // The dials to a node say more about it than its own.
   const byError = Map.groupBy(out, (node) => errorOf(dialsTo.get(node)) ?? errorOf(dialsFrom.get(node)))
+  // A node that has just restarted has a report, but none of its own dials has failed.
+  const wasDown = (node: NodeName) => !reporters.has(node) || !dialsFrom.has(node)
   const reasons = [...byError].flatMap(([error, all]) => {
-    const groups = Map.groupBy(all, (node) => error === 'not_registered' && !reporters.has(node))
+    const groups = Map.groupBy(all, (node) => error === 'not_registered' && wasDown(node))
     return Array.from(groups, ([hasStopped, nodes]) => withError(describeOut(nodes), error, { hasStopped }))
   })
   if (sides.length > 0) reasons.unshift(withError(describeSplit(sides), errorOf(across)))

@@ -251,6 +251,93 @@ describe('a degraded cluster', () => {
   })
 })
 
+describe('a crashed node is out, and no broken pair', () => {
+  const FIVE = nodesOf(5)
+  const [D, E] = FIVE.slice(3)
+  const CRASHED = { code: 'not_registered', unexpected: true }
+
+  for (const dead of [[A], [C], [A, B]]) {
+    it(`once its replacement has registered: ${dead.join(' and ')}`, () => {
+      const cluster = createCluster(FIVE)
+      cluster.run(0, WHOLE, { senders: [A, B, C, D], known: [A, B, C, D] })
+      cluster.run(10, apart([dead], CRASHED), { senders: FIVE.filter((node) => !dead.includes(node)) })
+      assert.deepEqual(cluster.verdict(), ['degraded', `node_out ${dead.join(' ')} not_registered`])
+      assert.match(cluster.health().message, /not running/)
+    })
+  }
+
+  it('while some of its peers have not reported since', () => {
+    const cluster = createCluster(FIVE)
+    cluster.run(0, WHOLE)
+    cluster.run(5, apart([[A]], CRASHED), { senders: [D, E] })
+    assert.deepEqual(cluster.verdict(), ['degraded', `node_out ${A} not_registered`])
+  })
+
+  it('and is not called misaddressed when it restarts under its name', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(0, WHOLE)
+    cluster.run(5, apart([[C]], CRASHED), { senders: [A, B] })
+    const { message } = cluster.health()
+    cluster.run(0, () => ({}), { senders: [C] })
+    assert.equal(cluster.health().message, message)
+  })
+
+  for (const [situation, known, why] of [
+    ['has a wrong cookie', [A, B], COOKIE],
+    ['has a wrong cookie, and replaces one that they still count', [A, B, D], COOKIE],
+    ['cannot reach their ports', [A, B], { code: 'port_unreachable', unexpected: true }],
+  ] as const) {
+    it(`but members that have not reported since a new node came are not, if that ${situation}`, () => {
+      const cluster = createCluster(THREE)
+      cluster.run(0, WHOLE, { senders: [A, B], known: [...known] })
+      cluster.run(5, apart([[C]], why), { senders: [C] })
+      assert.deepEqual(cluster.verdict(), ['degraded', `node_out ${C} ${why.code}`])
+    })
+  }
+})
+
+describe('a repair shows no new fault, whichever report arrives first', () => {
+  const FOUR = nodesOf(4)
+  const orders = FOUR.flatMap((first) => FOUR.flatMap((second) => (first === second ? [] : [[first, second]])))
+
+  for (const [fault, wiring, input] of [
+    ['a wrong cookie', apart([[C]], COOKIE), {}],
+    ['a wrong cookie in a partial mesh', apart([[C]], COOKIE), { isPartial: true }],
+    ['a split', apart([[A, C]], LOST), {}],
+    ['a broken pair', (from, to) => ([from, to].every((node) => node === A || node === B) ? LOST : undefined), {}],
+  ] as const) {
+    it(`after ${fault}`, () => {
+      for (const order of orders) {
+        const cluster = createCluster(FOUR)
+        cluster.run(10, wiring)
+        const before = cluster.health(input).message
+        for (const node of new Set([...order, ...FOUR])) {
+          cluster.run(0, WHOLE, { senders: [node] })
+          const { status, message } = cluster.health(input)
+          assert.ok(status !== 'degraded' || message === before, `${order.join()}: ${message}`)
+        }
+        assert.deepEqual(cluster.verdict(input), ['connected'])
+      }
+    })
+  }
+
+  it('if the repaired node has not reported yet', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(10, apart([[C]], COOKIE), { senders: [A, B] })
+    cluster.run(0, WHOLE, { senders: [A] })
+    assert.deepEqual(cluster.verdict(), ['unknown', `pending ${C}`])
+  })
+
+  it('but a peer that has not noticed a broken connection repairs nothing', () => {
+    const cluster = createCluster(THREE)
+    const oneWay: Wiring = (from, to) => (from === A && to === B ? LOST : undefined)
+    cluster.run(0, WHOLE)
+    cluster.run(5, oneWay)
+    cluster.run(0, oneWay, { senders: [B] })
+    assert.deepEqual(cluster.verdict(), ['degraded', `pair_apart ${A} ${B} epmd_unreachable`])
+  })
+})
+
 describe('in a partial mesh', () => {
   const nodes = nodesOf(8)
   const neighboursOf = (index: number) => nodes.filter((_, other) => [1, 7].includes(Math.abs(index - other)))
