@@ -148,9 +148,13 @@ export function alreadyLeft(node: NodeName): RollcallError {
   return new RollcallError('left', message)
 }
 
-/** A skipped renewal at most doubles the time between two writes, which must stay below half a TTL: see `isIdle`. */
+/**
+ * A skipped renewal at most doubles the time between two writes, which must stay below half a TTL: see `isIdle`. While
+ * the registry is idle, as after the system clock was set back, no lease gets shorter, and only a write ends that.
+ */
 function isRedundant(given: Claim, held: Lease, at: RegistryInstant): boolean {
   return (
+    !isIdle(at) &&
     remainingMs(held, at) > (held.ttlMs * 3) / 4 &&
     JSON.stringify(held.member) === JSON.stringify(memberOf(given)) &&
     Boolean(held.connectionless) === Boolean(given.connectionless) &&

@@ -157,10 +157,12 @@ export function receiveReport(given: HealthReport, before: StoredReport | undefi
   const peers = missing.map((peer) => {
     const earlier = before?.missing.find(({ node }) => node === peer.node)
     const isNew = earlier === undefined || (peer.unexpected && !earlier.unexpected)
-    return { ...peer, since: isNew ? now : earlier.since }
+    return { ...peer, since: isNew ? now : Math.min(now, earlier.since) }
   })
   const isSteady = before?.connected === connected && before.expected === expected && before.unsynced === given.unsynced
-  return { ...given, expected, missing: peers, at: now, since: isSteady ? before.since : now }
+  // The clock may have been set back.
+  const since = isSteady ? Math.min(now, before.since) : now
+  return { ...given, expected, missing: peers, at: now, since }
 }
 
 /** Whether two reports say the same, and show no fault. The second one then adds nothing but its time. */

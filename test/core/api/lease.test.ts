@@ -203,6 +203,17 @@ describe('A registry whose clock was ahead and came back', () => {
     })
   }
 
+  for (const backMs of [TTL, 3_600_000]) {
+    test(`by ${backMs} ms right after all nodes have renewed still lets the lease of a crashed one end`, () => {
+      const registry = store(86_400_000)
+      keepAlive(registry, ['a@h', 'gone@h'], 2 * TTL)
+      for (const node of ['a@h', 'gone@h']) registry.put(node, node)
+      registry.pass(-backMs)
+      keepAlive(registry, ['a@h'], TTL)
+      assert.deepEqual([registry.list().outcome, registry.names()], ['complete', ['a@h up']])
+    })
+  }
+
   test('by less than half a lease, as two instances of a function may differ, changes nothing', () => {
     const registry = store()
     keepAlive(registry, ['a@h'], 2 * TTL)

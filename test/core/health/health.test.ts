@@ -244,6 +244,14 @@ describe('a degraded cluster', () => {
     }
   })
 
+  it('is degraded again soon after the clock was set back', () => {
+    const cluster = createCluster(THREE)
+    cluster.run(5, apart([[C]], COOKIE))
+    cluster.pass(-3_600_000)
+    cluster.run(5, apart([[C]], COOKIE))
+    assert.deepEqual(cluster.verdict(), ['degraded', `node_out ${C} cookie_rejected`])
+  })
+
   it('stays degraded when a source fails', () => {
     const cluster = createCluster(THREE)
     cluster.run(5, apart([[C]], COOKIE))
