@@ -22,6 +22,7 @@ export interface HealthReason {
     | 'too_few_members'
     | 'incomplete_list'
     | 'source_empty'
+    | 'store_unavailable'
     | UnknownCode
   readonly message: string
   /** The nodes that it is about. For a split, those outside the largest side. */

@@ -4,8 +4,8 @@ import type { TopologyCache } from './topology-cache.ts'
 
 type Store = NonNullable<RegistryOptions['store']>
 
-// The other stores have one writer, whose cache gets each registration.
-const IS_SHARED: Record<Store, boolean> = {
+/** Whether other instances may write to a store. Any other has one writer, whose cache gets each registration. */
+export const IS_SHARED: Record<Store, boolean> = {
   memory: false,
   sqlite: false,
   'durable-object': false,

@@ -2,6 +2,7 @@
 // here. The monitor queries no source or store, and no plan depends on a report.
 import { deriveGroupedHealth } from '../../core/health/groups.ts'
 import { type Health, deriveHealth } from '../../core/health/health.ts'
+import { withStoreFailure } from '../../core/health/registry.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { waitAtMost } from '../../runtime/with-timeout.ts'
@@ -51,9 +52,15 @@ export function createHealthMonitor({ registryOf, now, log, warns, saved }: Moni
     return reports
   }
 
-  function of(cache: TopologyCache): Health {
+  function judge(cache: TopologyCache): Health {
+    const registry = registryOf(cache)
+    const input = healthInputOf(cache, { registry, kept: reportsOf(cache) }, now())
     const derive = cache.config.groupBy ? deriveGroupedHealth : deriveHealth
-    const health = derive(healthInputOf(cache, { registry: registryOf(cache), kept: reportsOf(cache) }, now()))
+    return withStoreFailure(derive(input), registry?.writeFailure())
+  }
+
+  function of(cache: TopologyCache): Health {
+    const health = judge(cache)
     if (!isCurrent(cache, now())) return health
     logChange(cache.topology, health)
     const key = `warning ${cache.topology}`

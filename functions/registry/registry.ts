@@ -5,6 +5,7 @@ import type { Duplicate, DuplicateNotice } from '../../core/health/claimants.ts'
 import {
   type Claim,
   type Lease,
+  type LeaseChange,
   remainingMs,
   listedMemberOf,
   listLeases,
@@ -19,11 +20,13 @@ import type { TopologyConfig } from '../../core/config/function-config.ts'
 import { type RegistryOptions, registryOptionsSchema } from '../../core/sources/registry.ts'
 import type { MemberInput } from '../cache/cached-source.ts'
 import type { SavedState } from '../cache/saved-state.ts'
+import { IS_SHARED } from '../cache/shared-registry.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { problem } from '../http/problem.ts'
 import { createLeaseLog } from './lease-log.ts'
 import { createLeaseReports } from './lease-reports.ts'
 import { type TokenUse, createQuota } from './quota.ts'
+import { createWriteFailure } from './write-failure.ts'
 import type { Decide, LeaseStore, StoreOptions, Stores } from '../stores/store.ts'
 import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
 
@@ -44,6 +47,8 @@ export interface Registry {
   readonly processIdsOf: (node: string) => string[] | undefined
   /** Whether a node has a lease, and has declared in it that it keeps no connections. */
   readonly isConnectionless: (node: string) => boolean
+  /** Why the last write to the store has failed, if it has. */
+  readonly writeFailure: () => string | undefined
   /**
    * Registers a node or renews its lease, for a token that may have `maxNodes` nodes here. Throws `left`, `registry_full` or
    * `store_unavailable`.
@@ -98,6 +103,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   const times = new Map<string, Pick<Member, 'since' | 'ends'>>()
   const reports = createLeaseReports(() => config.intervalMs)
   const leaseLog = createLeaseLog({ topology, log: context.log, saved })
+  const failure = createWriteFailure(now)
   const instantOf = (clock: RegistryClock) => ({ clock, now: now(), ttlMs })
 
   function recordLease(lease: Lease, clock: RegistryClock, time: number): void {
@@ -122,6 +128,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     const refill = quota.recount()
     const refillReports = reports.reread()
     const { clock, leases } = await (await opened()).read(signal)
+    if (IS_SHARED[store]) failure.readShared(clock)
     // Judge the leases as of the read. After a slow or frozen one, those that were renewed since would look expired.
     const time = Math.min(now(), Math.max(startedAt, clock.lastWriteAt))
     const at = { clock, now: time, ttlMs }
@@ -173,19 +180,19 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     if (refusal !== undefined) throw problem('registry_full', refusal, Math.min(ttlMs, FULL_RETRY_MS))
   }
 
+  async function changeInStore(node: string, decide: Decide): Promise<LeaseChange> {
+    return await (await opened()).change(node, decide)
+  }
+
   async function change(node: string, decide: Decide): Promise<RegisteredNode> {
     let stored: Lease | undefined
     let before: Lease | undefined
-    const store = await opened()
-    const {
-      ttlMs: grantedMs,
-      write,
-      duplicate,
-    } = await store.change(node, (current, clock) => {
+    const changing = changeInStore(node, (current, clock) => {
       stored = current
       before = current !== undefined && remainingMs(current, instantOf(clock)) > 0 ? current : undefined
       return decide(current, clock)
     })
+    const { ttlMs: grantedMs, write, duplicate } = await failure.watch(changing)
     if (write === undefined) return { ttlMs: grantedMs }
     if (stored !== undefined && before === undefined) leaseLog.expired(stored)
     leaseLog.written(write.lease, before)
@@ -205,6 +212,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     duplicateOf: (node) => reports.duplicateOf(node, now()),
     processIdsOf: reports.processIdsOf,
     isConnectionless: (node) => times.has(node) && reports.isConnectionless(node),
+    writeFailure: failure.message,
     source: {
       options: registryOptionsSchema,
       async look(_options, { source, signal }) {

@@ -9,6 +9,8 @@ import {
   remainingMs,
   startClock,
 } from '../../core/api/lease.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import { firstLine } from '../../core/common/excerpt.ts'
 import { isPlainRenewal, leaseOf, longRowOf, renewedAt, type Row, type StoredClock } from './long-rows.ts'
 import type { OpenStore } from './store.ts'
 
@@ -50,6 +52,7 @@ export function createObjectStore(storage: ObjectStorage, table = TABLE, endOfTu
     // When each long row expires.
     const longRows = new Map<string, number>()
     let writing: Promise<void> | undefined
+    let hasFailed = false
 
     /** Stores all changes that arrive in this turn of the event loop in one transaction, which costs little more than one of them. */
     async function write(): Promise<void> {
@@ -58,7 +61,8 @@ export function createObjectStore(storage: ObjectStorage, table = TABLE, endOfTu
       const rows = [...unwritten.values()].filter((row) => row !== undefined)
       const implied = stored && withLastWrite({ clock: stored, ttlMs }, rows)
       const isDue = isClockDue(implied, clock, ttlMs)
-      storage.transactionSync(() => {
+      hasFailed = true
+      commit(storage, () => {
         if (isDue) storage.sql.exec(upsert, CLOCK, JSON.stringify({ clock, ttlMs } satisfies StoredClock))
         for (const [node, row] of unwritten) {
           if (row) storage.sql.exec(upsert, node, JSON.stringify(row))
@@ -66,6 +70,7 @@ export function createObjectStore(storage: ObjectStorage, table = TABLE, endOfTu
         }
       })
       // After an error they are still due, and the next change stores them too.
+      hasFailed = false
       if (isDue) stored = clock
       unwritten.clear()
       if (alarmAt <= now()) alarmAt = await scheduleAlarm(storage, now() + sweepMs(ttlMs))
@@ -113,10 +118,22 @@ export function createObjectStore(storage: ObjectStorage, table = TABLE, endOfTu
         }
         // A renewal that changes nothing has nothing to write, but the lease that it renews may not be stored yet.
         const needsClock = longRows.has(node) && isClockDue(stored, clock, ttlMs)
-        if (unwritten.has(node) || needsClock) await (writing ??= write())
+        // The registry takes a change that was written to mean that the store works again.
+        const isRetry = hasFailed && change.write !== undefined
+        if (unwritten.has(node) || needsClock || isRetry) await (writing ??= write())
         return change
       },
     }
+  }
+}
+
+/** Throws `store_unavailable` with the message of SQLite, which has no data in it. */
+function commit(storage: ObjectStorage, write: () => void): void {
+  try {
+    storage.transactionSync(write)
+  } catch (cause) {
+    const message = `Cannot store the lease in SQLite (${firstLine((cause as Error).message)}). See the log.`
+    throw new RollcallError('store_unavailable', message, { cause })
   }
 }
 

@@ -82,6 +82,8 @@ export function createRowReader({ topology, context: { log } }: Pick<StoreOption
 
 /** Creates the error for a change that the database could not store. */
 export function unavailable(database: string, cause: unknown): RollcallError {
-  const message = `Cannot store the lease in ${database}. See the log.`
-  return new RollcallError('store_unavailable', message, { cause, retryAfterMs: describeError(cause).retryAfterMs })
+  // Only the log gets the cause's message, which can name hosts and roles.
+  const { code, retryAfterMs } = describeError(cause)
+  const message = `Cannot store the lease in ${database} (${code}). See the log.`
+  return new RollcallError('store_unavailable', message, { cause, retryAfterMs })
 }

@@ -20,6 +20,7 @@ export interface SqliteStores {
 // Messages of SQLite: https://sqlite.org/rescode.html. On Deno its errors have no result code.
 const LOCKED = /database is locked/
 const DAMAGED = /malformed/
+const NO_TRANSACTION = /no transaction is active/
 // Where a file has its `user_version`: https://sqlite.org/fileformat2.html#database_header
 const USER_VERSION_AT = 60
 const INSTEAD = "the registry's file to another path, or set store: memory."
@@ -68,16 +69,23 @@ function storageOf(database: Sqlite.DatabaseSync): ObjectStorage {
         database.exec('BEGIN')
         write()
         database.exec('COMMIT')
-      } catch (cause) {
-        // After some errors, such as a full disk, SQLite has already rolled back.
-        if (database.isTransaction) database.exec('ROLLBACK')
-        const message = 'Cannot store the lease in SQLite. See the log.'
-        throw new RollcallError('store_unavailable', message, { cause })
+      } catch (error) {
+        rollBack(database)
+        throw error
       }
     },
     // An object sleeps between requests, and wakes to delete expired leases. A process deletes them with its next write.
     getAlarm: async () => Infinity,
     setAlarm: async () => {},
+  }
+}
+
+/** After some errors, such as a full disk, SQLite has already rolled back. Node.js 22.13 has no `isTransaction`. */
+function rollBack(database: Sqlite.DatabaseSync): void {
+  try {
+    database.exec('ROLLBACK')
+  } catch (error) {
+    if (!NO_TRANSACTION.test((error as Error).message)) throw error
   }
 }
 

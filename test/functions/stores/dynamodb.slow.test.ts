@@ -44,22 +44,22 @@ for (const [type, reason] of [
   ['TransactionCanceledException', 'Transaction cancelled [ValidationError, None]'],
   ['AccessDeniedException', 'explicit deny in a service control policy'],
 ]) {
-  test(`the log of a Lambda has the reason of a lasting ${type}`, async (t) => {
+  test(`the health of a Lambda shows a lasting ${type}, and its log has the reason`, async (t) => {
     const lines = []
     t.mock.method(console, 'error', (line) => lines.push(JSON.parse(line)))
     const reply = ({ operation }) => (operation === 'TransactWriteItems' ? refusal(type, 400, reason) : EMPTY)
     const { registry } = await serveTable(t, reply)
     const config = { topologies: { web: { sources: [{ registry }] } }, auth: 'none', log: { level: 'error' } }
     const handler = await createHandler({ ROLLCALL_CONFIG: JSON.stringify(config) })
-    const { statusCode } = await handler({
-      rawPath: '/v1/topologies/web/members/a@h',
-      headers: {},
-      body: '{"id":"1"}',
-      requestContext: { domainName: 'a.test', http: { method: 'PUT' } },
-    })
+    function call(method, path, body) {
+      const requestContext = { domainName: 'a.test', http: { method } }
+      return handler({ rawPath: `/v1/topologies/web/${path}`, headers: {}, body, requestContext })
+    }
+    const { statusCode } = await call('PUT', 'members/a@h', '{"id":"1"}')
     assert.equal(statusCode, 503)
     await until('the error in the log', () => lines.some(({ err }) => err))
     const { err } = lines.find((line) => line.err)
     assert.ok(err.includes(reason), err)
+    assert.match(JSON.parse((await call('GET', 'health')).body).message, /^No node can register .*DynamoDB/)
   })
 }

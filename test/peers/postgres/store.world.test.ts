@@ -190,7 +190,7 @@ suite('The leases in a real PostgreSQL', { skip: missingPrograms('postgres'), ti
     assert.match(error.cause.message, /not allowed in statement pooling mode/)
   })
 
-  test("cannot be written to a read-only database, and the log has the server's reason", async (t) => {
+  test("cannot be written to a read-only database, which the health says, and the log has the server's reason", async (t) => {
     await server.query('CREATE DATABASE over_quota')
     const url = server.url.replace(/postgres$/, 'over_quota')
     const store = await open('web', url)
@@ -203,6 +203,8 @@ suite('The leases in a real PostgreSQL', { skip: missingPrograms('postgres'), ti
     assert.equal((await response.json()).code, 'store_unavailable')
     await until('the error in the log', () => /"err":.*\n/.test(log))
     assert.match(log, /in a read-only transaction \(25006\)/)
+    const { message } = await (await fetch(members.replace(/members$/, 'health'))).json()
+    assert.match(message, /^No node can register .*PostgreSQL \(postgres_\w+\)/)
   })
 
   test('are read although the first connections fail', async (t) => {
