@@ -336,6 +336,6 @@ export function extendedMsAt(at: RegistryInstant): number {
  * Nodes renew every third of a TTL, so half a TTL without a renewal means that no node could renew. A last renewal that far in the future means
  * that the system clock was set back; the clock skew between instances of a function is smaller.
  */
-function isIdle({ clock, now, ttlMs }: RegistryInstant): boolean {
+export function isIdle({ clock, now, ttlMs }: RegistryInstant): boolean {
   return Math.abs(now - clock.lastWriteAt) > ttlMs / 2
 }

@@ -7,6 +7,7 @@ import { type CacheContent, createCachedSource } from './cached-source.ts'
 /** JSON values by key. A value may be gone, for example after an upgrade. */
 export interface SavedState {
   get(key: string): unknown
+  entries(): [key: string, value: unknown][]
   /** Keeps a value for this long. Never throws. The host may bill each call. */
   set(key: string, value: unknown, keepMs: number): void
 }

@@ -9,7 +9,7 @@ import { createEdgeApp, type Env } from './edge-app.ts'
 import { edgeSources } from './edge-sources.ts'
 import { type Attachment, createSockets, type HostSocket, type SocketBindings } from '../live/sockets.ts'
 import { createLeaseLog, type LeaseLog } from '../registry/lease-log.ts'
-import { createObjectStore, type ObjectStorage, sweep } from '../stores/durable-object.ts'
+import { createObjectStore, type ObjectStorage, scheduleAlarm, sweep } from '../stores/durable-object.ts'
 import { openObjectState } from '../stores/object-state.ts'
 import { RETRY_FRACTION, withRetries } from '../stores/retry.ts'
 import { STORE_TIMEOUT_MS } from '../stores/store.ts'
@@ -63,7 +63,8 @@ export class RegistryObject {
   readonly #state: ObjectState
   readonly #sockets = createSockets((request, bindings) => this.#app.fetch(request, bindings))
   readonly #app: Hono<{ Bindings: Bindings }>
-  #leaseLog: LeaseLog | undefined
+  // The app has one too, so this one must read the saved state anew each time.
+  #openLeaseLog: (() => LeaseLog) | undefined
 
   constructor(state: ObjectState, env: Env) {
     const { storage, id } = state
@@ -79,7 +80,7 @@ export class RegistryObject {
       stores: { 'durable-object': createObjectStore(storage) },
       openSaved: (log) => {
         const saved = openObjectState(storage, log)
-        this.#leaseLog = createLeaseLog({ topology: id?.name, log, saved })
+        this.#openLeaseLog = () => createLeaseLog({ topology: id?.name, log, now: Date.now, saved })
         return saved
       },
       // Cloudflare does not announce the end of an object, so this signal never aborts: a waiting caller loses its connection and calls
@@ -118,8 +119,14 @@ export class RegistryObject {
   }
 
   async alarm(): Promise<void> {
-    // If all nodes have died, no request may have noticed it.
-    for (const lease of await sweep(this.#state.storage, Date.now())) this.#leaseLog?.expired(lease)
+    const { storage } = this.#state
+    const { deleted, at } = await sweep(storage, Date.now())
+    const expiries = this.#openLeaseLog?.().expiries
+    if (expiries === undefined || at === undefined) return
+    // If all nodes have died, no request may have noticed it. But an alarm also runs right after an outage.
+    for (const lease of deleted) expiries.notice(lease, at)
+    expiries.settle(deleted, at)
+    if (expiries.hasPending()) await scheduleAlarm(storage, at.now + at.ttlMs)
   }
 }
 

@@ -102,15 +102,18 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   let opening: Promise<LeaseStore> | undefined
   const times = new Map<string, Pick<Member, 'since' | 'ends'>>()
   const reports = createLeaseReports(() => config.intervalMs)
-  const leaseLog = createLeaseLog({ topology, log: context.log, saved })
+  const leaseLog = createLeaseLog({ topology, log: context.log, now, saved })
+  const { expiries } = leaseLog
   const failure = createWriteFailure(now)
   const instantOf = (clock: RegistryClock) => ({ clock, now: now(), ttlMs })
 
   function recordLease(lease: Lease, clock: RegistryClock, time: number): void {
     const { member, since } = lease
-    const ms = remainingMs(lease, { clock, now: time, ttlMs })
-    if (ms > 0) times.set(member.node, { ...(since !== undefined && { since }), ends: time + ms })
-    else leaseLog.expired(lease)
+    const at = { clock, now: time, ttlMs }
+    const ms = remainingMs(lease, at)
+    if (ms <= 0) return expiries.notice(lease, at)
+    times.set(member.node, { ...(since !== undefined && { since }), ends: time + ms })
+    expiries.renew(lease)
   }
 
   async function opened(): Promise<LeaseStore> {
@@ -137,7 +140,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     // The store may have made its list before it had the newest leases, so remove only the expired ones.
     for (const [node, { ends = 0 }] of times) if (ends <= time) times.delete(node)
     for (const lease of leases) recordLease(lease, clock, time)
-    leaseLog.retain(leases)
+    expiries.settle(leases, at, failure.lastAt())
     refillReports(leases)
     // A gateway is not listed, but it uses the quota.
     const holders = leases.filter((lease) => remainingMs(lease, at) > 0).map(({ member }) => member)
@@ -194,7 +197,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     })
     const { ttlMs: grantedMs, write, duplicate } = await failure.watch(changing)
     if (write === undefined) return { ttlMs: grantedMs }
-    if (stored !== undefined && before === undefined) leaseLog.expired(stored)
+    if (stored && !before) expiries.notice(stored, instantOf(write.clock))
     leaseLog.written(write.lease, before)
     recordLease(write.lease, write.clock, now())
     reports.written(write.lease)

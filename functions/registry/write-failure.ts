@@ -10,7 +10,7 @@ export interface WriteFailure {
   /** Takes the clock of a store that other instances write to. This one may get no further write to try. */
   readShared(clock: RegistryClock): void
   /** What a caller with the `read` scope may know of the failure. Undefined once a write has succeeded. */
-  message(): string | undefined
+  readonly message: () => string | undefined
   /** When a write last failed, in ms since the Unix epoch. */
   lastAt(): number
 }

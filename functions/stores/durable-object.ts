@@ -6,6 +6,7 @@ import {
   isDeletable,
   type Lease,
   type RegistryClock,
+  type RegistryInstant,
   remainingMs,
   startClock,
 } from '../../core/api/lease.ts'
@@ -170,15 +171,16 @@ function nextTimer(): Promise<void> {
 }
 
 /** Deletes and returns expired leases, and sets the next alarm if any lease is left. The object's alarm calls it. */
-export async function sweep(storage: ObjectStorage, now: number): Promise<Lease[]> {
+export async function sweep(storage: ObjectStorage, now: number): Promise<{ deleted: Lease[]; at?: RegistryInstant }> {
   const found = restore(storage, TABLE)
-  if (found === undefined) return []
+  if (found === undefined) return { deleted: [] }
   const { stored, clock, leases } = found
   const { ttlMs } = stored
-  const forgotten = leases.filter((lease) => isDeletable(lease, { clock, ttlMs, now }))
+  const at = { clock, ttlMs, now }
+  const forgotten = leases.filter((lease) => isDeletable(lease, at))
   for (const { member } of forgotten) remove(storage, TABLE, member.node)
   if (forgotten.length < leases.length) await scheduleAlarm(storage, now + sweepMs(ttlMs))
-  return forgotten
+  return { deleted: forgotten, at }
 }
 
 /**
@@ -190,7 +192,7 @@ function sweepMs(ttlMs: number): number {
 }
 
 /** Sets the alarm if there is none. Returns its time. */
-async function scheduleAlarm(storage: ObjectStorage, time: number): Promise<number> {
+export async function scheduleAlarm(storage: ObjectStorage, time: number): Promise<number> {
   const set = await storage.getAlarm()
   if (set === null) await storage.setAlarm(time)
   return set ?? time

@@ -50,6 +50,11 @@ export function openObjectState({ sql }: ObjectStorage, log: Log): SavedState {
       return row && isCurrent(row) ? row.value : undefined
     },
 
+    entries() {
+      const current = [...rows].filter(([, row]) => isCurrent(row) && row.value !== undefined)
+      return current.map(([key, row]) => [key, row.value])
+    },
+
     set(key, value, keepMs) {
       const row = { value, until: Date.now() + keepMs, version: FORMAT }
       rows.set(key, row)

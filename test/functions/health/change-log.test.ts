@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { apart, nodesOf, reportOf, WHOLE, type Wiring } from '../../support/reports.ts'
 import { MEMBERS, setUp } from '../registry/registry-app.ts'
 
@@ -8,8 +9,8 @@ const [A, B, C, D] = NODES
 const COOKIE = { code: 'cookie_rejected', unexpected: true }
 
 /** A cluster that is connected. Only its nodes call the function. */
-async function start() {
-  const { app, clock, log, put } = setUp()
+async function start(options = {}) {
+  const { app, clock, log, put } = setUp(options)
   const ids = new Map(NODES.map((node) => [node, 'first']))
 
   async function run(seconds: number, wiring: Wiring = WHOLE, nodes = NODES): Promise<void> {
@@ -80,10 +81,11 @@ describe("a function's log", () => {
     }
   })
 
-  it('has the expiry of a whole cluster, whatever request comes hours later', async () => {
+  it('has the expiry of a whole cluster, one ttl after whatever request comes hours later', async () => {
     const { app, clock, put, changes } = await start()
     clock.pass(8 * 3_600_000)
     await put(A, { id: 'second' })
+    clock.pass(30_000)
     await app.request(MEMBERS)
     assert.deepEqual(
       changes().map((line) => line.split(' ', 3).join(' ')),
@@ -93,6 +95,49 @@ describe("a function's log", () => {
         ...[B, C, D].map((node) => `info node_expired: ${node}`),
       ],
     )
+  })
+
+  for (const seconds of [20, 45, 70, 600]) {
+    it(`has no expiry after an outage of ${seconds} s, except that of a node that has died meanwhile`, async () => {
+      const { app, clock, run, changes } = await start()
+      clock.pass(seconds * 1_000)
+      await app.request('/v1/topologies/web/health')
+      await run(90, WHOLE, [A, B, C])
+      const lines = changes().filter((line) => !line.endsWith('registered again, without having restarted'))
+      assert.match(lines.join('\n'), /^info node_expired: app@n4 expired without having left: [^.]+\.\d+Z$/)
+    })
+  }
+
+  it('has no expiry while the store refuses writes, or afterwards', async () => {
+    let isFull = false
+    async function open(options) {
+      const store = await openMemoryStore(options)
+      return { ...store, change: async (node, decide) => (isFull ? assert.fail('full') : store.change(node, decide)) }
+    }
+    const { app, run, changes } = await start({ stores: { memory: open } })
+    isFull = true
+    for (let round = 0; round < 30; round++) {
+      await run(10)
+      await app.request(MEMBERS)
+    }
+    isFull = false
+    await run(120)
+    assert.deepEqual(
+      changes(),
+      NODES.map((node) => `info node_registered: ${node} registered again, without having restarted`),
+    )
+  })
+
+  it('does not blame the nodes if none has returned', async () => {
+    const { app, clock, changes } = await start()
+    for (let minute = 0; minute < 3; minute++) {
+      clock.pass(60_000)
+      await app.request(MEMBERS)
+    }
+    const lines = changes()
+    assert.equal(lines.length, NODES.length)
+    for (const line of lines)
+      assert.match(line, /node_expired: .*either all have stopped, or none can reach the function/)
   })
 
   it('has a lasting fault once, a second fault beside it, and the recovery', async () => {

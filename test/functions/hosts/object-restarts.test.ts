@@ -128,11 +128,15 @@ describe('a Durable Object that restarts for each request', () => {
     assert.deepEqual(savedKeys(), atRest)
   })
 
-  it('logs the expiry of its last node from the alarm', async (t) => {
-    const { run, count, alarm } = setUp(t, { sources: [REGISTRY] })
+  it('logs the expiry of its last node from the alarm, and then sets no further one', async (t) => {
+    const { storage, run, count, alarm } = setUp(t, { sources: [REGISTRY] })
     await run(10)
-    t.mock.timers.tick(120_000)
-    await alarm()
+    for (let alarms = 0; alarms < 2; alarms++) {
+      t.mock.timers.setTime(storage.alarm)
+      storage.alarm = null
+      await alarm()
+    }
+    assert.equal(storage.alarm, null)
     assert.equal(count(String.raw`\"topology\":\"web\",\"node\":\"a@h\",\"type\":\"node_expired`), 1)
   })
 
@@ -140,7 +144,20 @@ describe('a Durable Object that restarts for each request', () => {
     const { call, run, count } = setUp(t, { sources: [REGISTRY] })
     await run(10)
     t.mock.timers.tick(100_000)
-    await call('PUT', `members/${B}`, { id: '1' })
+    for (let renewals = 0; renewals < 5; renewals++) {
+      await call('PUT', `members/${B}`, { id: '1' })
+      t.mock.timers.tick(10_000)
+    }
     assert.equal(count('node_expired'), 1)
+  })
+
+  it('logs no expiry after an outage, although its overdue alarm comes first', async (t) => {
+    const { run, count, alarm } = setUp(t, { sources: [REGISTRY] })
+    await run(60)
+    t.mock.timers.tick(600_000)
+    await alarm()
+    await run(60)
+    await alarm()
+    assert.deepEqual([count('node_expired'), count('without having restarted')], [0, 1])
   })
 })

@@ -1,0 +1,126 @@
+// The leases that have expired without a leave, as far as this instance remembers them.
+//
+// An expiry is *confirmed* at once while other nodes renew. Otherwise it is *pending*: after an outage of the function
+// or its store every lease has expired, although the nodes run. They get one TTL to return with the same id.
+//
+// Nothing is written when a lease expires, but a store keeps it for another TTL. Each instance that reads it meanwhile
+// confirms it at most once.
+import { isIdle, type Lease, outcomeAt, type RegistryInstant } from '../../core/api/lease.ts'
+import type { SavedState } from '../cache/saved-state.ts'
+
+/** One expired lease, as plain JSON. */
+export interface Expiry extends Pick<Lease, 'expiresAt' | 'ttlMs'> {
+  readonly id: string
+  readonly phase: 'pending' | 'confirmed' | 'returned'
+  /** When the phase began. */
+  readonly since: number
+}
+
+/** The expiries of one registry. */
+export interface Expiries {
+  /** Takes a lease that has expired, as often as it is read. */
+  notice(lease: Lease, at: RegistryInstant): void
+  /** Takes a lease that has not. Returns whether its node has run all through a pending expiry. */
+  renew(lease: Lease): boolean
+  /** Confirms the pending expiries that are due, and forgets old ones. Call it after each read of the store. */
+  settle(stored: readonly Lease[], at: RegistryInstant, writeFailedAt?: number): void
+  hasPending(): boolean
+  /** The nodes whose expiry was confirmed in the last five minutes, and that have not returned. */
+  recent(): string[]
+}
+
+/** The options of {@link createExpiries}. */
+export interface ExpiriesOptions {
+  readonly now: () => number
+  readonly saved?: SavedState | undefined
+  /** With `isAlone`, no other node is renewing either. */
+  readonly confirmed: (node: string, expiry: Expiry, isAlone: boolean) => void
+}
+
+// As long as the documented monitor takes to alert.
+const RECENT_MS = 300_000
+// A Durable Object's alarm deletes an expired lease within five TTLs.
+const SAVED_TTLS = 6
+// After this many TTLs, a node may have returned and left again at other instances, while this one was frozen.
+const TRACEABLE_TTLS = 3
+const KEY = 'expired '
+
+/** Creates the expiries, which `saved` carries over a restart. */
+export function createExpiries({ now, saved, confirmed }: ExpiriesOptions): Expiries {
+  // An alarm may save some between the start of an app and its first request.
+  let restored: Map<string, Expiry> | undefined
+  const known = () => (restored ??= restore(saved))
+  const ageOf = (time: number) => Math.abs(now() - time)
+
+  function enter(node: string, expiry: Omit<Expiry, 'since'>): void {
+    const next = { ...expiry, since: now() }
+    known().set(node, next)
+    if (next.phase === 'returned') return saved?.set(KEY + node, undefined, 0)
+    // Versions before 0.7.0 read this number too.
+    saved?.set(KEY + node, next.phase === 'confirmed' ? next.expiresAt : next, SAVED_TTLS * next.ttlMs)
+  }
+
+  function confirm(node: string, expiry: Expiry, isAlone: boolean): void {
+    if (saved?.get(KEY + node) !== expiry.expiresAt) confirmed(node, expiry, isAlone)
+    enter(node, { ...expiry, phase: 'confirmed' })
+  }
+
+  function decide(node: string, expiry: Expiry, { at, waitedMs }: { at: RegistryInstant; waitedMs: number }): void {
+    // The first nodes have returned, and the others get their TTL from then.
+    const isRefilling = !isComplete(at) && !isIdle(at)
+    if (waitedMs < (isRefilling ? 2 : 1) * at.ttlMs) return
+    if (isComplete(at) && waitedMs > TRACEABLE_TTLS * at.ttlMs) enter(node, { ...expiry, phase: 'returned' })
+    else confirm(node, expiry, isIdle(at))
+  }
+
+  return {
+    notice({ member: { node, id, status }, expiresAt, ttlMs }, at) {
+      if (status === 'leaving' || known().get(node)?.expiresAt === expiresAt) return
+      const expiry = { id, expiresAt, ttlMs, phase: 'pending' as const, since: now() }
+      if (isComplete(at)) confirm(node, expiry, false)
+      else enter(node, expiry)
+    },
+
+    renew({ member: { node, id }, expiresAt }) {
+      const expiry = known().get(node)
+      // A slow read can still have the lease that has expired since.
+      if (expiry === undefined || expiry.phase === 'returned' || expiry.expiresAt === expiresAt) return false
+      const isPending = expiry.phase === 'pending'
+      if (isPending && expiry.id !== id) confirm(node, expiry, false)
+      enter(node, { ...expiry, phase: 'returned' })
+      return isPending && expiry.id === id
+    },
+
+    settle(stored, at, writeFailedAt = -Infinity) {
+      if (known().size === 0) return
+      const nodes = new Set(stored.map(({ member }) => member.node))
+      for (const [node, expiry] of known()) {
+        const ageMs = ageOf(expiry.since)
+        if (expiry.phase === 'pending') decide(node, expiry, { at, waitedMs: Math.min(ageMs, ageOf(writeFailedAt)) })
+        else if (ageMs >= RECENT_MS && !nodes.has(node)) known().delete(node)
+      }
+    },
+
+    hasPending: () => [...known().values()].some(({ phase }) => phase === 'pending'),
+
+    recent() {
+      const isRecent = ({ phase, since }: Expiry) => phase === 'confirmed' && ageOf(since) < RECENT_MS
+      return [...known()].flatMap(([node, expiry]) => (isRecent(expiry) ? node : []))
+    },
+  }
+}
+
+function isComplete(at: RegistryInstant): boolean {
+  return outcomeAt(at).outcome === 'complete'
+}
+
+function restore(saved: SavedState | undefined): Map<string, Expiry> {
+  const expiries = new Map<string, Expiry>()
+  for (const [key, value] of saved?.entries() ?? []) {
+    if (!key.startsWith(KEY)) continue
+    const isConfirmed = typeof value === 'number'
+    const expiry = isConfirmed ? { id: '', expiresAt: value, ttlMs: 0, phase: 'confirmed', since: value } : value
+    expiries.set(key.slice(KEY.length), expiry as Expiry)
+  }
+  return expiries
+}
