@@ -2,9 +2,9 @@
 import type { Config } from '../../core/config/config.ts'
 import { type HealthReport, MAX_MISSING, type MissingPeer } from '../../core/health/report.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { ownEntry } from '../../core/plan/state.ts'
+import { ownEntry, type TopologyState } from '../../core/plan/state.ts'
 import type { FailedDial, Sighting } from './facts.ts'
-import { membersOf } from './members.ts'
+import { leavingNodes, membersOf } from './members.ts'
 import { keepsRefusing } from './sightings.ts'
 import type { MemberView, Snapshot } from './snapshot.ts'
 import type { AgentState } from './state.ts'
@@ -42,14 +42,22 @@ export function healthReportOf(topology: string, { snapshot, state, config }: Re
       isOut ? apartFrom(peer, state) : missingPeer(peer, seen.get(peer.node), state.dials.failures.get(peer.node)),
     )
     .sort((a, b) => Number(!a.unexpected) - Number(!b.unexpected) || (a.node < b.node ? -1 : 1))
+  const delisted = delistedPeers(known, ownEntry(plan.state.topologies, topology))
   return {
     ...countsOf(connected),
     ...history,
+    ...(delisted.length > 0 && { delisted }),
     expected: peers.length,
     missing: missing.slice(0, MAX_MISSING),
     ...(isPartial && { partial: true }),
     ...(snapshot.unsynced.length > 0 && { unsynced: true }),
   }
+}
+
+function delistedPeers(known: readonly MemberView[], topology: TopologyState | undefined): NodeName[] {
+  const leaving = new Set(topology && leavingNodes(topology))
+  const delisted = known.filter(({ node, state, isListed }) => state === 'connected' && !isListed && !leaving.has(node))
+  return delisted.slice(0, MAX_MISSING).map(({ node }) => node)
 }
 
 function countsOf(connected: readonly NodeName[]): Counts {

@@ -44,7 +44,8 @@ export function departingNodes(topology: TopologyState): Set<NodeName> {
   return new Set([...leavingNodes(topology), ...topology.removed])
 }
 
-function leavingNodes({ sources }: TopologyState): NodeName[] {
+/** The members that a source reports as leaving. */
+export function leavingNodes({ sources }: TopologyState): NodeName[] {
   return Object.values(sources).flatMap(({ leavingClocks }) => Object.keys(leavingClocks))
 }
 

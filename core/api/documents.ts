@@ -116,6 +116,7 @@ export const healthDocumentSchema = z.object({
   groups: z.optional(
     z.array(z.object({ name: z.string(), status: z.enum(HEALTH_STATUSES), nodes: z.array(z.string()) })),
   ),
+  expired: z.optional(z.array(z.string())),
 })
 
 const address = z.object({ host: z.string(), port: z.number() })

@@ -5,6 +5,7 @@
 // peers and no hanging sync. Whatever else is not a fault is `unknown`. The reports are waived only if every member has
 // declared that it keeps no connections.
 import type { Duplicate } from './claimants.ts'
+import { listNames } from '../common/excerpt.ts'
 import type { Member } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
 import { collectEvidence } from './evidence.ts'
@@ -59,6 +60,8 @@ export interface Health {
   readonly members: readonly MemberHealth[]
   /** With `groupBy`: each group that has a member that is up. */
   readonly groups?: readonly GroupHealth[] | undefined
+  /** The nodes that have lost their lease without a leave, if there are any: see registry.ts. */
+  readonly expired?: readonly NodeName[] | undefined
 }
 
 /** The health of the members that share a basename. */
@@ -140,8 +143,10 @@ export function deriveHealth(input: HealthInput): Health {
 export function withExpectedMembers(health: Health, expected: number): Health {
   const count = health.members.filter(({ status }) => status !== 'leaving').length
   if (count >= expected) return health
-  const message = `Too few members are up: expected ${expected}, got ${count}.`
-  const reasons = [...health.reasons, { code: 'too_few_members' as const, message, nodes: [] }]
+  const { expired: nodes = [] } = health
+  const cause = nodes.length > 0 ? ` Expired without having left: ${listNames(nodes)}.` : ''
+  const message = `Too few members are up: expected ${expected}, got ${count}.${cause}`
+  const reasons = [...health.reasons, { code: 'too_few_members' as const, message, nodes }]
   return health.status === 'connected' ? { ...health, status: 'unknown', message, reasons } : { ...health, reasons }
 }
 

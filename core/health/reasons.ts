@@ -23,6 +23,8 @@ export interface HealthReason {
     | 'incomplete_list'
     | 'source_empty'
     | 'store_unavailable'
+    | 'lease_expired'
+    | 'connected_without_lease'
     | UnknownCode
   readonly message: string
   /** The nodes that it is about. For a split, those outside the largest side. */

@@ -63,6 +63,8 @@ export interface HealthReport {
   readonly unsyncedWith?: readonly NodeName[] | undefined
   /** Up to 10 nodes that this sync waits for. They respond neither to the node nor to one of its peers. */
   readonly silent?: readonly NodeName[] | undefined
+  /** Up to 10 connected peers that the sources no longer list, although they have not left. */
+  readonly delisted?: readonly NodeName[] | undefined
   /** Up to 10 reasons, the latest first. Empty if there was no disconnect, and absent if the node does not say. */
   readonly disconnects?: readonly DisconnectCount[] | undefined
 }
@@ -99,12 +101,14 @@ export const reportSchema = z.object({
   unsynced: z.optional(z.boolean()),
   unsyncedWith: z.optional(z.array(nodeNameSchema)),
   silent: z.optional(z.array(nodeNameSchema)),
+  delisted: z.optional(z.array(nodeNameSchema)),
   disconnects: z.optional(z.array(z.object({ reason: z.string(), count, node: z.string() }))),
 })
 
 /** Validates an untrusted report, and truncates what is too long. Returns undefined if it is malformed. */
 export function parseReport(given: unknown): HealthReport | undefined {
-  const { version, missing: all = [], unsyncedWith, silent, disconnects } = (given ?? {}) as Record<string, unknown>
+  const fields = (given ?? {}) as Record<string, unknown>
+  const { version, missing: all = [], unsyncedWith, silent, delisted, disconnects } = fields
   // Only a map has a version. Spreading a string or a list would copy each of its millions of elements.
   if (version === undefined || !Array.isArray(all)) return undefined
   const { data } = reportSchema.safeParse({
@@ -112,6 +116,7 @@ export function parseReport(given: unknown): HealthReport | undefined {
     missing: all.slice(0, MAX_MISSING),
     ...(Array.isArray(unsyncedWith) && { unsyncedWith: unsyncedWith.slice(0, MAX_MISSING) }),
     ...(Array.isArray(silent) && { silent: silent.slice(0, MAX_MISSING) }),
+    ...(Array.isArray(delisted) && { delisted: delisted.slice(0, MAX_MISSING) }),
     ...(Array.isArray(disconnects) && { disconnects: disconnects.slice(0, MAX_DISCONNECT_REASONS) }),
   })
   if (!data) return undefined
@@ -171,6 +176,7 @@ export function isAtRest(first: HealthReport | undefined, second: HealthReport):
     first !== undefined &&
     [first, second].every(({ connected, expected = connected, unsynced }) => expected === connected && !unsynced) &&
     JSON.stringify(first.disconnects ?? []) === JSON.stringify(second.disconnects ?? []) &&
+    String(first.delisted ?? []) === String(second.delisted ?? []) &&
     (['version', 'connected', 'firstPeer', 'partial'] as const).every((field) => first[field] === second[field])
   )
 }

@@ -2,7 +2,7 @@
 // here. The monitor queries no source or store, and no plan depends on a report.
 import { deriveGroupedHealth } from '../../core/health/groups.ts'
 import { type Health, deriveHealth } from '../../core/health/health.ts'
-import { withStoreFailure } from '../../core/health/registry.ts'
+import { withExpiredNodes, withStoreFailure } from '../../core/health/registry.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { waitAtMost } from '../../runtime/with-timeout.ts'
@@ -56,7 +56,9 @@ export function createHealthMonitor({ registryOf, now, log, warns, saved }: Moni
     const registry = registryOf(cache)
     const input = healthInputOf(cache, { registry, kept: reportsOf(cache) }, now())
     const derive = cache.config.groupBy ? deriveGroupedHealth : deriveHealth
-    return withStoreFailure(derive(input), registry?.writeFailure())
+    const health = derive(input)
+    if (registry === undefined) return health
+    return withExpiredNodes(withStoreFailure(health, registry.writeFailure()), registry.recentlyExpired(), input)
   }
 
   function of(cache: TopologyCache): Health {

@@ -47,6 +47,8 @@ export interface Registry {
   readonly processIdsOf: (node: string) => string[] | undefined
   /** Whether a node has a lease, and has declared in it that it keeps no connections. */
   readonly isConnectionless: (node: string) => boolean
+  /** The nodes whose lease has lately expired without a leave, as far as this instance remembers. */
+  readonly recentlyExpired: () => string[]
   /** Why the last write to the store has failed, if it has. */
   readonly writeFailure: () => string | undefined
   /**
@@ -215,6 +217,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     duplicateOf: (node) => reports.duplicateOf(node, now()),
     processIdsOf: reports.processIdsOf,
     isConnectionless: (node) => times.has(node) && reports.isConnectionless(node),
+    recentlyExpired: () => expiries.recent(),
     writeFailure: failure.message,
     source: {
       options: registryOptionsSchema,

@@ -13,7 +13,9 @@
 //   > apart n2                              The peers for which the protocol for unreachable pairs keeps this node out, or none.
 //   > 2m                                    Time passes. The last line counts the rounds, and says what is connected and whether the agent is ready.
 //   > peers                                 The peers that are not simply connected, as `status` has them.
+//   > delisted                              The peers that the report for a discovery function calls delisted.
 //   > verdicts                              What `status` and `once` conclude.
+import { healthReportOf } from '../../../agent/state/health-report.ts'
 import { roleOf } from '../../../agent/state/role.ts'
 import { snapshotOf } from '../../../agent/state/snapshot.ts'
 import { describeCause } from '../../../agent/state/ready.ts'
@@ -175,6 +177,7 @@ function startAgent(words: readonly string[]) {
   return (command: string, given: readonly string[]): string[] => {
     const snapshot = () => snapshotOf(factsOf(state, context()))
     if (command === 'peers') return describePeers(snapshot())
+    if (command === 'delisted') return describeDelisted(healthReportOf('web', { snapshot: snapshot(), state, config }))
     if (command === 'verdicts') return describeVerdicts(snapshot())
     const ms = parseDuration(command)
     happened = []
@@ -218,6 +221,10 @@ function describeHappenings(happened: readonly Happening[]): string[] {
     const nodes = same.flatMap(({ node }) => (node === undefined ? [] : ` ${short(node)}`))
     return same[0].head + nodes.toSorted().join('') + same[0].tail
   })
+}
+
+function describeDelisted({ delisted = [] }): string[] {
+  return [delisted.map(short).join(' ') || 'none']
 }
 
 function describeVerdicts(snapshot): string[] {

@@ -95,6 +95,15 @@ a_drained_node_ends_the_rechecks_only_if_nothing_else_is_pending_test() ->
     Pending = ["delisted c@h", "left b@h c@h", "left a@h b@h", "left", "peers c@h known@h", "source two partial"],
     ?assertEqual([""], lists:filter(HasDrained, ["" | Pending])).
 
+a_connected_peer_stays_delisted_after_its_removal_is_decided_until_it_is_listed_or_leaves_test() ->
+    Delisted = fun(View) -> rollcall_view:delisted(world([b@h]), View) end,
+    Absent = plan("peers b@h\ndelisted a@h b@h\npolicy - yes", [b@h], new()),
+    Removed = plan("peers\npolicy - yes", [b@h], Absent),
+    ?assertEqual({[b@h], [b@h]}, {Delisted(Absent), Delisted(Removed)}),
+    ?assertEqual([], rollcall_view:delisted(world([]), Removed)),
+    ?assertEqual([], Delisted(says(b@h, leaves, Removed))),
+    ?assertEqual([], Delisted(plan("peers b@h\npolicy - yes", [b@h], Removed))).
+
 lose(Node, View) ->
     rollcall_view:disconnected(Node, connection_closed, View).
 

@@ -128,6 +128,16 @@ describe('a Durable Object that restarts for each request', () => {
     assert.deepEqual(savedKeys(), atRest)
   })
 
+  it('names an expired node for as long as it keeps the row for its log line', async (t) => {
+    const { call, run } = setUp(t, { sources: [REGISTRY] })
+    await run(60)
+    await call('PUT', `members/${B}`, { id: '1' })
+    await run(200)
+    assert.deepEqual((await call('GET', 'health')).expired, [B])
+    await run(20)
+    assert.equal((await call('GET', 'health')).expired, undefined)
+  })
+
   it('logs the expiry of its last node from the alarm, and then sets no further one', async (t) => {
     const { storage, run, count, alarm } = setUp(t, { sources: [REGISTRY] })
     await run(10)

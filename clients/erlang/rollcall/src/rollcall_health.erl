@@ -24,6 +24,7 @@
     unsynced => boolean(),
     unsynced_with => [node()],
     silent => [node()],
+    delisted => [node()],
     first_peer := binary() | none
 }.
 -type news() :: none | first | fault | change.

@@ -10,7 +10,8 @@
 -export([to_dial/3, to_redial/3, awaits_restart/2, dial_succeeded/2, dial_failed/4]).
 -export([count_peers/2, confirm_formed/1, left/1, check_join/2, is_kept_out/2]).
 -export([listed/1, members/1, outcomes/1, is_formed/1, is_uninformed/1, is_peer/2, is_missing/3, has_gone/3]).
--export([is_member/2, is_leaver/2, has_peer/2, missing/2, absent_leavers/2, health_report/2, status/1]).
+-export([is_member/2, is_leaver/2, has_peer/2, missing/2, absent_leavers/2, health_report/2, delisted/2]).
+-export([status/1]).
 -export_type([view/0, world/0]).
 
 %% Atoms are never freed, and a node has room for a million.
@@ -34,6 +35,8 @@
     redials = [] :: [binary()],
     %% The peers whose connection has ended although they had not left, and that no plan has seen disconnected.
     lost = [] :: [binary()],
+    %% The connected nodes that a plan has called delisted, and that none has wanted as a listed peer since.
+    delisted = [] :: [binary()],
     %% Whether the last plan is known to have no delisted node.
     lists_all = false :: boolean(),
     sources = #{} :: #{Id :: binary() => Outcome :: binary()},
@@ -83,8 +86,14 @@ planned(#{connected := Judged}, Plan, #{connected := Connected} = World, View) -
         lag = maps:get(lag, Plan, ?LAG),
         redials = [],
         lost = [Name || Name <- View#view.lost, lists:member(Name, Judged)],
+        delisted = next_delisted(Plan, Judged, Next),
         lists_all = maps:get(delisted, Plan, unknown) =:= [] andalso outcomes(Next) =:= [<<"complete">>]
     }).
+
+%% A plan no longer mentions a node once it has decided to remove it, although one with its own client stays connected.
+next_delisted(Plan, Judged, #view{delisted = Before} = View) ->
+    Names = maps:get(delisted, Plan, []) ++ (Before -- listed(View)),
+    [Name || Name <- lists:usort(Names), lists:member(Name, Judged)].
 
 mark_delisted(#{delisted := Delisted} = Plan, World, View) ->
     checked(listed(View), {none, {unlisted, Delisted, maps:get(dropped, Plan, [])}}, World, View);
@@ -361,6 +370,13 @@ health_report(_, #view{state = none}) ->
 health_report(#{connected := Connected}, #view{peers = Peers, intents = Intents, absences = Absences} = View) ->
     Expected = rollcall_peers:expected(Connected, Peers, Intents, Absences),
     rollcall_health:report(Expected, Connected, Absences, View#view.disconnects).
+
+%% The connected peers that the sources no longer list, although they have not announced a leave.
+-spec delisted(world(), view()) -> [node()].
+delisted(_, #view{delisted = []}) ->
+    [];
+delisted(#{connected := Connected}, #view{delisted = Names} = View) ->
+    [Node || Node <- lists:sort(Connected), lists:member(atom_to_binary(Node), Names), not is_leaver(Node, View)].
 
 %% This module's part of `rollcall:status/0'.
 -spec status(view()) -> #{formed := boolean(), sources := map(), disconnects := rollcall_disconnects:disconnects()}.

@@ -1,0 +1,91 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { healthDocumentSchema } from '../../../core/api/documents.ts'
+import { statusPage } from '../../../functions/routes/status-page.ts'
+import { nodesOf, reportOf } from '../../support/reports.ts'
+import { topologiesOf } from '../../support/scripted.ts'
+import { MEMBERS, setUp } from '../registry/registry-app.ts'
+
+const NODES = nodesOf(3)
+const [A, B, C] = NODES
+const KINDS = {
+  'Erlang nodes': (node, nodes) => ({ id: '1', report: reportOf(node, nodes) }),
+  'JavaScript services': () => ({ id: '1', connectionless: true }),
+}
+
+/** A cluster that is connected. */
+async function start(bodyOf = KINDS['Erlang nodes'], web = {}) {
+  const topologies = topologiesOf({ web: { sources: [{ registry: {} }], ...web } })
+  const { app, clock, put } = setUp({ topologies, routes: { '/': statusPage } })
+
+  async function run(seconds: number, nodes: string[], body = bodyOf): Promise<void> {
+    for (let passed = 0; passed < seconds; passed += 10) {
+      clock.pass(10_000)
+      for (const node of nodes) await put(node, body(node, nodes))
+    }
+  }
+
+  async function health(query = '') {
+    return healthDocumentSchema.parse(await (await app.request(`/v1/topologies/web/health${query}`)).json())
+  }
+
+  await run(60, NODES)
+  return { app, run, health }
+}
+
+describe('a node whose lease has expired without a leave', () => {
+  for (const [kind, bodyOf] of Object.entries(KINDS)) {
+    for (const web of [{}, { groupBy: 'basename' }]) {
+      it(`is named for five minutes, and changes no status: ${kind} ${JSON.stringify(web)}`, async () => {
+        const { app, run, health } = await start(bodyOf, web)
+        await run(30 + 290, [A, B])
+        const { status, message, reasons, expired } = await health()
+        assert.deepEqual([status, reasons, expired], ['connected', [], [C]])
+        assert.match(message, /All 2 members .*\. Expired without having left: app@n3\./)
+        assert.ok((await (await app.request('/')).text()).includes(`Expired without having left: ${C}.`))
+        const tooFew = await health('?members=3')
+        assert.equal(tooFew.message, `Too few members are up: expected 3, got 2. Expired without having left: ${C}.`)
+        await run(10, [A, B])
+        assert.ok(!JSON.stringify(await health()).includes(C))
+      })
+    }
+  }
+
+  it('is the last reason of a cluster that is not connected', async () => {
+    const { run, health } = await start(undefined, { policy: { minPeers: 2 } })
+    await run(40, [A, B])
+    assert.deepEqual(
+      (await health()).reasons.map(({ code, nodes }) => [code, ...nodes]),
+      [['too_few_members'], ['lease_expired', C]],
+    )
+  })
+
+  it('is not named once it has returned, even if it then leaves', async () => {
+    const { app, run, health } = await start()
+    await run(40, [A, B])
+    await run(10, NODES)
+    await app.request(`${MEMBERS}/${C}?id=1`, { method: 'DELETE' })
+    await run(120, [A, B])
+    assert.equal((await health()).message, 'All 2 members are connected to each other.')
+  })
+})
+
+describe('a node that is connected without a lease', () => {
+  const withDelisted = (node) => ({ id: '1', report: { ...reportOf(node, [A, B]), delisted: [C] } })
+
+  it('is named for as long as its peers report it', async () => {
+    const { run, health } = await start()
+    await run(600, [A, B], withDelisted)
+    const { status, message, expired } = await health()
+    assert.deepEqual([status, expired], ['connected', [C]])
+    assert.match(message, /each other\. Still connected, but without a lease: app@n3\./)
+    await run(10, [A, B])
+    assert.equal((await health()).expired, undefined)
+  })
+
+  it('is not named while it is a member, although the reports are behind', async () => {
+    const { run, health } = await start()
+    await run(10, [A, B], withDelisted)
+    assert.equal((await health()).expired, undefined)
+  })
+})
