@@ -6,8 +6,9 @@
 // 3. It does not lack nodes that a failing source has lost track of (sightings.ts).
 // 4. A node that was never formed is not outnumbered by running nodes that it cannot connect to. New nodes with the
 //    same wrong cookie connect to each other, so one peer does not show that it has joined.
+// 5. Without a peer, its first lookups have ended. The stored list of a restarted agent may predate the other nodes.
 //
-// With `minPeers: 0`, the last rule does not apply, and a topology whose sources list no node is formed too.
+// With `minPeers: 0`, the last two rules do not apply, and a topology whose sources list no node is formed too.
 import { joinMessages, listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { describeOutsideHosts, findOutside } from '../../core/model/outside-hosts.ts'
@@ -37,6 +38,7 @@ export interface FormedVerdict {
   readonly groups: GroupReport[] | undefined
 }
 
+const AWAITS_LOOKUP = 'The stored list has no peer, and the first lookup has not ended yet.'
 const UNPLANNED: PlanTopologyReport = { formed: false, sources: {} }
 
 /** Applies the definition above. */
@@ -49,6 +51,7 @@ export function judgeFormed(topology: string, evidence: Evidence): FormedVerdict
   function whyNot(): string | undefined {
     if (minPeers === 0 && report !== UNPLANNED && isScaledToZero(topology, evidence)) return undefined
     const hasEnough = report.formed || (minPeers === undefined && isLastNode(topology, evidence))
+    if (hasEnough && minPeers === undefined && isAloneByStoredList(topology, evidence)) return AWAITS_LOOKUP
     const unlisted = missingUnlisted(sightings, facts.role.required(minPeers ?? 1))
     const mustJoin = facts.role.kind === 'node' && minPeers !== 0 && !facts.wasFormed?.has(topology)
     if (hasEnough && areSound && unlisted.length === 0) return mustJoin ? whyOutnumbered(evidence) : undefined
@@ -86,6 +89,12 @@ function whyOutnumbered({ roster, sightings, facts }: Evidence): string | undefi
   const untried = roster.peers.filter((peer) => isMissing(peer) && peer.state !== 'lost' && !failures?.has(peer.node))
   if (refusing.length + untried.length <= connected) return undefined
   return `${count}, and is still dialling ${listNames(untried.map(({ node }) => node))}.`
+}
+
+/** A lookup that fails ends the wait too. So does an earlier verdict, because a reload makes a source pending again. */
+function isAloneByStoredList(topology: string, { roster, facts }: Evidence): boolean {
+  const isFirstLookup = facts.pendingTopologies?.has(topology) === true && !facts.wasFormed?.has(topology)
+  return isFirstLookup && countConnected(roster).connected <= facts.role.required(0)
 }
 
 /** Whether one node is left, and the plan still dials its retired peers. */
