@@ -19,7 +19,7 @@ import {
 import { parseMemberFilter } from './member-filter.ts'
 import { wantsText } from './middleware.ts'
 import type { RegistryApp } from './registry-app.ts'
-import { NOT_CONNECTED_STATUS, parseExpectedMembers, parseStrict } from './strict.ts'
+import { NOT_CONNECTED_STATUS, parseExpectedMembers, parseStrict, refuseMistypedKeys } from './strict.ts'
 
 /** The parts of the app that these routes use. */
 interface ReadParts {
@@ -64,6 +64,7 @@ export function createReadRoutes({ now, compress, registration, health, refreshe
   }
 
   async function showHealth(c: RequestContext, { cache }: Authorized): Promise<Reply> {
+    refuseMistypedKeys(Object.keys(c.req.queries()))
     const isStrict = parseStrict(c.req.query('strict'))
     const expected = parseExpectedMembers(c.req.query('members'))
     // `refreshed` starts the queries, so that they outlive the request on a Worker.

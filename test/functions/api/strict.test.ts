@@ -108,3 +108,18 @@ describe('GET health?strict', { timeout: 60_000 }, () => {
     assert.equal((await response).status, 200)
   })
 })
+
+it("a slip in a monitor's query fails it, but a cache buster does not", async () => {
+  const { app } = setUp()
+  const slips = [
+    'strict?members=3',
+    'strict&member=3',
+    'strict&amp;members=3',
+    'strict%26members=3',
+    '?strict',
+    'Strict',
+  ]
+  for (const query of slips)
+    assert.deepEqual(await refusal(app.request(`${HEALTH}?${query}`)), [400, 'bad_query'], query)
+  assert.equal((await app.request(`${HEALTH}?strict&members=3&_=17&cb=member`)).status, 424)
+})
