@@ -68,7 +68,7 @@ function stackFrom(app: string): Record<string, string> {
 /** The Erlang client as a package for Mix, rebar3 and Gleam. */
 function clientFiles(): Record<string, string> {
   const sources = readdirSync(new URL(`${CLIENT}/src/`, ROOT)).filter((name) => /\.(erl|app\.src)$/.test(name))
-  const others = ['LICENSE', 'mix.exs', 'rebar.config', 'gleam.toml', 'priv/node-name.sh']
+  const others = ['.gitattributes', 'LICENSE', 'mix.exs', 'rebar.config', 'gleam.toml', 'priv/node-name.sh']
   const paths = [...others, ...sources.map((name) => `src/${name}`)]
   return Object.fromEntries(paths.map((path) => [path, read(`${CLIENT}/${path}`)]))
 }

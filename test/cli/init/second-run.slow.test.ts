@@ -1,5 +1,6 @@
 // `init worker` and `init lambda` beside a project that they have written. The tests change the working directory.
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { globSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { describe, it, type TestContext } from 'node:test'
 import { parse } from 'yaml'
@@ -317,4 +318,26 @@ it("init --upgrade beside a JavaScript service says how to install the new tarba
   assert.ok((await upgrade('worker')).includes(`cp rollcall-worker/${NEW.file} .\n     npm install ./${NEW.file}`))
   process.chdir('rollcall-worker')
   assert.doesNotMatch(await upgrade('worker'), /in your service/)
+})
+
+it("the naming script still runs after a checkout by Git for Windows, also an older project's after its upgrade", async (t) => {
+  await enterApp(t)
+  await init('worker')
+  const git = (...args: string[]) => execFileSync('git', ['-c', 'core.autocrlf=true', ...args], { stdio: 'pipe' })
+  git('init')
+
+  function nameAfterCheckout(prefix: string): string {
+    git('add', '--all')
+    git('checkout-index', '--all', `--prefix=${prefix}/`)
+    assert.match(read(`${prefix}/rollcall-worker/rollcall.yaml`), /\r\n/)
+    const script = `. ${prefix}/rollcall-worker/client/priv/node-name.sh; echo $RELEASE_NODE`
+    return execFileSync('sh', ['-ec', `RELEASE_NODE=shop@10.0.0.1; ${script}`], { encoding: 'utf8', stdio: 'pipe' })
+  }
+
+  assert.equal(nameAfterCheckout(await directoryWith(t)), 'shop@10.0.0.1\n')
+  rmSync('rollcall-worker/client/.gitattributes')
+  const broken = await directoryWith(t)
+  assert.throws(() => nameAfterCheckout(broken), /Command failed: sh/)
+  await upgrade('worker')
+  assert.equal(nameAfterCheckout(await directoryWith(t)), 'shop@10.0.0.1\n')
 })
