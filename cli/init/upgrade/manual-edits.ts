@@ -25,7 +25,7 @@ export async function manualEdits({ directory, host }: FunctionProject, isSchedu
   const stack = isScheduled ? TEMPLATES.scheduledStack : TEMPLATES.functionStack
   return [
     packageEdits(directory, TEMPLATES.stackPackages),
-    isScheduled ? [] : slowAlarmEdit(directory),
+    ...(isScheduled ? [] : [slowAlarmEdit(directory), deletePermissionEdit(directory)]),
     stackEdits(directory, stack),
   ]
 }
@@ -75,6 +75,14 @@ function slowAlarmEdit(directory: string): Step {
   const file = join(directory, 'stack.ts')
   const lines = readTextFile(file).includes('const slowest = timeout') ? ['const slowest = 3_500'] : []
   return section(`In ${file}, replace the line that sets slowest, so that the Slow alarm can fire:`, lines)
+}
+
+function deletePermissionEdit(directory: string): Step {
+  const file = join(directory, 'table.ts')
+  const action = 'dynamodb:DeleteItem'
+  const lines = existsSync(file) && !readTextFile(file).includes(action) ? [`'${action}',`] : []
+  const purpose = "With a registry, the function's role needs it to delete former nodes"
+  return section(`In ${file}, add this permission to actions. ${purpose}:`, lines)
 }
 
 /** The stack's code can differ by hundreds of lines, which may include the user's own edits. So diff names them. */

@@ -341,3 +341,11 @@ it("the naming script still runs after a checkout by Git for Windows, also an ol
   await upgrade('worker')
   assert.equal(nameAfterCheckout(await directoryWith(t)), 'shop@10.0.0.1\n')
 })
+
+it("an upgrade says that a stack's role needs DeleteItem, until it has that", async (t) => {
+  await enterApp(t)
+  await init('lambda')
+  assert.doesNotMatch(await upgrade('lambda'), /DeleteItem/)
+  edit('rollcall-lambda/table.ts', "'dynamodb:DeleteItem', ", '')
+  assert.match(await upgrade('lambda'), /table\.ts, add this permission .*\n +'dynamodb:DeleteItem',/)
+})
