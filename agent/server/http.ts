@@ -123,14 +123,17 @@ function addressIn(listen: string): HostPort {
   return { host: bracketed ?? plain, port: Number(port) }
 }
 
+const LISTEN_ADVICE: Readonly<Record<string, string>> = {
+  EADDRINUSE: 'Stop the program that uses the port, or set another port in agent.listen.',
+  EACCES: 'A port below 1024 needs a privilege, such as CAP_NET_BIND_SERVICE. Set another port in agent.listen.',
+}
+
 function bind(server: Server, listen: string): Promise<void> {
   const { host, port } = addressIn(listen)
   return new Promise((resolve, reject) => {
     server.once('error', (cause: NodeJS.ErrnoException) => {
-      const [code, advice]: [ErrorCode, string] =
-        cause.code === 'EADDRINUSE'
-          ? ['port_in_use', 'Stop the program that uses the port, or set another port in agent.listen.']
-          : ['listen', 'Set agent.listen to an address of this machine.']
+      const code: ErrorCode = cause.code === 'EADDRINUSE' ? 'port_in_use' : 'listen'
+      const advice = LISTEN_ADVICE[cause.code ?? ''] ?? 'Set agent.listen to an address of this machine.'
       reject(new RollcallError(code, `Cannot listen on ${listen} (${cause.code}). ${advice}`, { cause }))
     })
     // Without a host, Node listens on `::` too, but falls back to 0.0.0.0 if the kernel has no IPv6.

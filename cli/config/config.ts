@@ -115,7 +115,7 @@ function hideSecrets(value: unknown, path: ConfigPath): unknown {
     // The query of this URL may contain a token.
     if (path.at(-2) === 'dns' && path.at(-1) === 'server') return nameOfServer(String(value))
     // In `https://me:7/x@host`, what reads as a port and a path may be a password.
-    return typeof value === 'string' && /^https?:\/\/[^/]*:\d+\/.*@/.test(value) ? hideCredentials(value) : value
+    return typeof value === 'string' && /^https?:\/\/[^/]*:\d+\/.*@/i.test(value) ? hideCredentials(value) : value
   }
   if (Array.isArray(value)) return value.map((entry, index) => hideSecrets(entry, [...path, index]))
   return Object.fromEntries(

@@ -3,12 +3,14 @@ import { text } from '../schema/fields.ts'
 
 // Messages show this URL, so it must have no credentials. An @ after the first slash belongs to the path. In `https://me:7/x@host` it may also
 // end a password, so messages hide what precedes it. A query would end up in the middle of the full URL.
-const BASE_URL = /^https?:\/\/(\[[^\s\]]+\]|[^\s/?#@:[\]\\]+)(:\d+)?(\/[^\s?#]*)?$/
+// A scheme has no letter case, and the editors' copy of this pattern cannot have a flag.
+const BASE_URL = /^[Hh][Tt][Tt][Pp][Ss]?:\/\/(\[[^\s\]]+\]|[^\s/?#@:[\]\\]+)(:\d+)?(\/[^\s?#]*)?$/
 
-/** The schema of an HTTP URL, which is kept as written. */
-export const httpUrl = z
-  .string()
-  .check(z.regex(BASE_URL, { error: 'expected an http:// or https:// URL without credentials or query' }))
+/** The schema of an HTTP URL, which is kept as written, but with its scheme in lower case. */
+export const httpUrl = z.string().check(
+  z.regex(BASE_URL, { error: 'expected an http:// or https:// URL without credentials or query' }),
+  z.overwrite((url) => url.replace(/^\w+:/, (scheme) => scheme.toLowerCase())),
+)
 
 /** The schema of an HTTP API's base URL. Parsing removes trailing slashes. */
 export const baseUrl = z.pipe(

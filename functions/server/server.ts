@@ -43,9 +43,13 @@ export type ReloadableServer = Served & Pick<ReloadableApp, 'reload'>
 const REQUEST_TIMEOUT_MS = 30_000
 const CLOSE_TIMEOUT_MS = 5_000
 const SWEEP_MS = 50
-// Longer than the minute after which load balancers close an idle connection. Otherwise a request may arrive while the
-// server closes it, and the caller gets a 502. By default Node closes it after 5 s.
-const KEEP_ALIVE_MS = 75_000
+// Longer than a proxy keeps an idle connection: most for a minute, and Caddy for two. Otherwise a request may arrive
+// while the server closes it, and the caller gets a 502. By default Node closes it after 5 s.
+const KEEP_ALIVE_MS = 135_000
+const LISTEN_ADVICE: Readonly<Record<string, string>> = {
+  EADDRINUSE: 'Stop the program that uses it, or choose another --port.',
+  EACCES: 'A port below 1024 needs a privilege, such as CAP_NET_BIND_SERVICE. Choose another --port.',
+}
 
 /** Starts the server. It throws as `serve` of functions/node.ts. */
 export async function startServer(options: ServeOptions): Promise<ReloadableServer> {
@@ -95,10 +99,8 @@ async function start(options: ServeOptions, sqlite: SqliteStores): Promise<Reloa
 function listen(server: Server, { port, host }: HostPort): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', (cause: NodeJS.ErrnoException) => {
-      const message =
-        cause.code === 'EADDRINUSE'
-          ? `Cannot listen on port ${port} of ${host} (EADDRINUSE). Stop the program that uses it, or choose another --port.`
-          : `Cannot listen on port ${port} of ${host} (${cause.code}). Check that --host is an address of this machine.`
+      const advice = LISTEN_ADVICE[cause.code ?? ''] ?? 'Check that --host is an address of this machine.'
+      const message = `Cannot listen on port ${port} of ${host} (${cause.code}). ${advice}`
       reject(new RollcallError(cause.code === 'EADDRINUSE' ? 'port_in_use' : 'listen', message, { cause }))
     })
     server.listen(port, host, resolve)

@@ -20,6 +20,7 @@ export interface SqliteStores {
 // Messages of SQLite: https://sqlite.org/rescode.html. On Deno its errors have no result code.
 const LOCKED = /database is locked/
 const DAMAGED = /malformed/
+const NO_DATABASE = /file is not a database/
 const NO_TRANSACTION = /no transaction is active/
 // Where a file has its `user_version`: https://sqlite.org/fileformat2.html#database_header
 const USER_VERSION_AT = 60
@@ -162,9 +163,10 @@ function explain(cause: unknown, path: string): RollcallError {
     return new RollcallError('store_locked', message, { cause })
   }
   const got = code === undefined || code === 'ERR_SQLITE_ERROR' ? text : code
-  return new RollcallError('store_not_opened', `Cannot write to ${path} (${got}). Set ${INSTEAD}`, {
-    cause,
-  })
+  // A crash of the machine can leave the file zeroed. It may also be another program's, so it is not moved aside.
+  const repair = "If it is the registry's, delete it and its -wal file: the nodes register again. Otherwise set"
+  const advice = `${NO_DATABASE.test(text) ? repair : 'Set'} ${INSTEAD}`
+  return new RollcallError('store_not_opened', `Cannot write to ${path} (${got}). ${advice}`, { cause })
 }
 
 /** The pid of the process that holds the lock. It is read from the file header, because SQLite cannot open a locked file. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
-import { createServer, request } from 'node:http'
+import { createServer, request, Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -122,6 +122,21 @@ describe('serve', () => {
       code: 'listen',
       message: /192\.0\.2\.1/,
     })
+  })
+
+  it('blames a privileged port, and not the host', async (t) => {
+    t.mock.method(Server.prototype, 'listen', function (this: Server) {
+      this.emit('error', Object.assign(new Error('permission denied'), { code: 'EACCES' }))
+    })
+    await assert.rejects(serve({ config: open, log, port: 80 }), { code: 'listen', message: /below 1024(?!.*--host)/ })
+  })
+
+  it("keeps an idle connection for longer than Caddy's two minutes", async (t) => {
+    const { url, close } = await serve({ config: open, log, port: 0 })
+    t.after(close)
+    const [response] = await once(request(`${url}/healthz`).end(), 'response')
+    response.resume()
+    assert.ok(Number(response.headers['keep-alive'].replace('timeout=', '')) > 120)
   })
 
   it('refuses a source that only an agent can query', async () => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { readFile, writeFile } from 'node:fs/promises'
+import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { serve } from '../../../functions/node.ts'
@@ -13,7 +13,11 @@ import { createDirectory } from '../../support/directory.ts'
 async function start(t: TestContext, directory: string, registries: Record<string, object>) {
   const log = createMemoryLog()
   const topologies = Object.entries(registries).map(([name, registry]) => [name, { sources: [{ registry }] }])
-  const config = { topologies: topologiesOf(Object.fromEntries(topologies)), log: { level: 'info' as const } }
+  const config = {
+    topologies: topologiesOf(Object.fromEntries(topologies)),
+    auth: 'none' as const,
+    log: { level: 'info' as const },
+  }
   const { url, close } = await serve({ config, log, port: 0, folder: directory })
   t.after(close)
   const clients = Object.keys(registries).map((topology) => createClient({ url, topology }))
@@ -83,6 +87,27 @@ test('without a file that can be written, the registry uses memory with one warn
     assert.deepEqual((await start(t, place, { web: { store: 'memory' } })).warnings(), [])
   }
   assert.match(await readFile(other, 'utf8'), /^a file of another program/)
+})
+
+test('a zeroed file is refused with the advice to delete it, after which the registry starts', async (t) => {
+  const directory = await createDirectory(t)
+  const file = join(directory, 'rollcall.db')
+  await writeFile(file, Buffer.alloc(8_192))
+  await assert.rejects(start(t, directory, { web: { store: 'sqlite' } }), { message: /registry's, delete it/ })
+  await rm(file)
+  await start(t, directory, { web: { store: 'sqlite' } })
+})
+
+test('a failed transaction is rolled back, so that the next one succeeds', async (t) => {
+  const sqlite = createSqliteStores(await createDirectory(t))
+  t.after(() => sqlite.close())
+  const registry = createInstance({ store: 'sqlite' }, { sqlite: sqlite.open }, 'web')
+  await registry.claim({ node: 'a@h', id: '1' }, 0)
+  const database = sqlite.prepare(undefined, createMemoryLog())
+  database.exec(`CREATE TRIGGER fails BEFORE INSERT ON "leases of web" BEGIN SELECT RAISE(ABORT, 'no'); END`)
+  await assert.rejects(registry.claim({ node: 'b@h', id: '1' }, 0), { code: 'store_unavailable' })
+  database.exec('DROP TRIGGER fails')
+  assert.equal((await registry.claim({ node: 'c@h', id: '1' }, 0)).isChanged, true)
 })
 
 test('registrations that arrive together share a transaction, which is committed before they resolve and waits for no timer', async (t) => {
