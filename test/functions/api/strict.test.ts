@@ -67,7 +67,8 @@ describe('GET health?strict', { timeout: 60_000 }, () => {
       const { status, reasons } = await response.json()
       return [response.status, status, ...reasons.map(({ code, message }) => `${code}: ${message}`)]
     }
-    const tooFew = 'too_few_members: Too few members are up: expected 3, got 1.'
+    const tooFew =
+      'too_few_members: Too few members are up: expected 3, got 1. Expired without having left: app@n2, app@n3.'
     await run(NODES)
     for (const count of [2, 3]) assert.deepEqual(await verdict(`strict&members=${count}`), [200, 'connected'])
     await run([NODES[0]])
@@ -76,7 +77,7 @@ describe('GET health?strict', { timeout: 60_000 }, () => {
     assert.deepEqual(await verdict('strict'), [200, 'connected'])
 
     await put(NODES[1], { id: '2', status: 'leaving' })
-    assert.deepEqual(await verdict('strict&members=3'), [424, 'unknown', tooFew])
+    assert.deepEqual(await verdict('strict&members=3'), [424, 'unknown', tooFew.replace('app@n2, ', '')])
   })
 
   it('refuses a size that is not a number of members', async () => {
