@@ -37,6 +37,9 @@ interface ServerParts {
   readonly sqlite: SqliteStores
 }
 
+const WITHOUT_AUTH =
+  'the config has no auth, so every program on this machine can register nodes, and so can every caller of a proxy ' +
+  'here: add a token (rollcall token creates one), or set auth: none'
 const BINDINGS = { shortcuts: { enforcesLength: true, compile: compileOnce } }
 
 /** Creates the app. It throws as `serve` of functions/node.ts, and so does a reload. */
@@ -75,6 +78,7 @@ export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }
       routes: { ...pageRoutes, '/openapi.json': description, '/readyz': readiness, '/metrics': metrics },
       ...(isOpen && { guard: createHostCheck() }),
     })
+    if (isOpen) log.warn({ type: 'auth_missing' }, WITHOUT_AUTH)
     return { app, polls, sockets }
   }
 

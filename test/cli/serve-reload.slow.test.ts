@@ -56,3 +56,12 @@ it('200 overlapping signals fail no request, and the last config wins', async (t
   assert.equal(code, 0)
   assert.doesNotMatch(stderr, /MaxListeners/)
 })
+
+it('a start or a reload without auth warns, and one with auth: none does not', async (t) => {
+  const { reload, log } = await startServe(t, { topologies })
+  const warnings = () => log().match(/"level":40.*"type":"auth_missing"/g)?.length
+  for (const config of [configFor('old'), { topologies, auth: 'none' }]) await reload(config)
+  assert.equal(warnings(), 1)
+  await reload({ topologies })
+  assert.equal(warnings(), 2)
+})
