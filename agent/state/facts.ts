@@ -16,7 +16,7 @@ export interface Facts {
   readonly now: number
   readonly self: NodeName
   readonly role: Role
-  readonly topologies: Readonly<Record<string, Pick<TopologyConfig, 'policy' | 'sources' | 'hosts'>>>
+  readonly topologies: Readonly<Record<string, Pick<TopologyConfig, 'policy' | 'sources' | 'hosts' | 'intervalMs'>>>
   /** The last result of `plan()`, unchanged, and what it has thrown since. */
   readonly plan: Plan | undefined
   readonly planError?: ErrorInfo | undefined
@@ -44,6 +44,8 @@ export interface Facts {
   readonly watchedSince?: number | undefined
   /** The topologies with a source that has neither responded nor failed since the agent started. */
   readonly pendingTopologies?: ReadonlySet<string> | undefined
+  /** Whether `discover` has been called. */
+  readonly hasDiscovered?: boolean | undefined
   /** The sightings at the last plan. */
   readonly sightings?: Sightings | undefined
   /** What the last dial of each peer found in its place. */

@@ -94,7 +94,9 @@ function whyOutnumbered({ roster, sightings, facts }: Evidence): string | undefi
 /** A lookup that fails ends the wait too. So does an earlier verdict, because a reload makes a source pending again. */
 function isAloneByStoredList(topology: string, { roster, facts }: Evidence): boolean {
   const isFirstLookup = facts.pendingTopologies?.has(topology) === true && !facts.wasFormed?.has(topology)
-  return isFirstLookup && countConnected(roster).connected <= facts.role.required(0)
+  // With `interval: never`, none may ever start.
+  const hasStarted = facts.hasDiscovered || ownEntry(facts.topologies, topology)?.intervalMs !== 0
+  return isFirstLookup && hasStarted && countConnected(roster).connected <= facts.role.required(0)
 }
 
 /** Whether one node is left, and the plan still dials its retired peers. */

@@ -73,6 +73,8 @@ export interface ObservationState {
   isQueueLate: boolean
   /** The sources that have neither responded nor failed since the agent started. */
   pending: SourceId[]
+  /** Whether `discover` has been called. Until then, a topology with `interval: never` makes no lookup. */
+  hasDiscovered?: true
   /** The sources whose last observation was late, and when a plan saw it. */
   late: (SourceId & { readonly at: number })[]
   /** Whether any source has responded since the agent started. */
@@ -305,6 +307,7 @@ export function factsOf(state: Readonly<AgentState>, { config, role, now, groupO
     wasFirst: state.formed.firstIn,
     watchedSince: state.formed.since,
     pendingTopologies: new Set(state.observations.pending.map(({ topology }) => topology)),
+    hasDiscovered: state.observations.hasDiscovered,
     sightings: state.formed.sightings,
     epmdNames: state.formed.epmdNames,
     outFor: state.pair.isOut ? Array.from(state.pair.causes.values(), ({ message }) => message) : [],

@@ -66,6 +66,7 @@ function handle(state: AgentState, input: AgentInput, turn: Turn): void {
     case 'changed':
       return requestRound(state)
     case 'discover':
+      state.observations.hasDiscovered = true
       skipBackoff(state)
       return requestRound(state)
     case 'pair':

@@ -56,7 +56,7 @@ export function runStory(story: string): string {
 
 function startAgent(words: readonly string[]) {
   const { interval = '5s', by, ...policy } = Object.fromEntries(words.filter(isSetting).map((word) => word.split('=')))
-  const intervalMs = parseDuration(interval)
+  const intervalMs = interval === 'never' ? 0 : parseDuration(interval)
   const { config } = configOf({ dns: {} }, { intervalMs, policy: policyOf(policy) })
   let state = createState(config)
   const links = new Set<string>()
@@ -85,7 +85,7 @@ function startAgent(words: readonly string[]) {
     const result = step(state, input, context())
     wakeAt = result.wakeAt
     // As in the runner, a source waits until a plan has taken its observation.
-    if (lookupAt === Infinity && state.observations.queued.length === 0) lookupAt = now + intervalMs
+    if (lookupAt === Infinity && state.observations.queued.length === 0) lookupAt = now + (intervalMs || Infinity)
     const ends = result.effects.map(perform)
     for (const end of ends) end?.()
   }
