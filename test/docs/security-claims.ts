@@ -96,7 +96,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   'Health report': [
     {
-      text: '10 missing peers, and as many silent and unsynced ones',
+      text: '10 missing peers, and as many silent, unsynced and delisted ones',
       name: 'MAX_MISSING',
       file: 'core/health/report.ts',
       test: 'test/core/health/health.test.ts',

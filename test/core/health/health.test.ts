@@ -386,6 +386,7 @@ describe('a report', () => {
     const report = parseReport({ version: 'é'.repeat(999), connected: 0, expected: 500, missing, more: 1 })
     const silent = missing.map(({ node }) => node)
     assert.deepEqual(parseReport({ version: '1', connected: 0, silent })?.silent, silent.slice(0, 10))
+    assert.deepEqual(parseReport({ version: '1', connected: 0, delisted: silent })?.delisted, silent.slice(0, 10))
     assert.deepEqual(Object.keys(report).sort(), ['connected', 'expected', 'missing', 'version'])
     assert.deepEqual([report.version, report.missing.length], ['?'.repeat(64), 10])
     assert.equal(report.missing[0].code, `?${'x'.repeat(63)}`)
