@@ -24,8 +24,17 @@ export function listMembers({ members }: MembersDocument, health: HealthDocument
     .filter((row) => matches([row.node, row.status, row.health?.status, row.health?.report?.version, ...pairsOf(row)]))
     .sort((a, b) => rankOf(a) - rankOf(b))
   const title = search ? 'Found' : 'Members'
-  return html`<details data-key="${title}" open><summary>${title} <span class="count">${found.length}</span></summary>
+  const expired = health?.expired?.filter((node) => matches([node, 'expired'])) ?? []
+  return html`${listExpired(expired)}<details data-key="${title}" open><summary>${title} <span class="count">${found.length}</span></summary>
 <ul class="rows members">${found.slice(0, MAX_MEMBERS).map(describeMember)}</ul>${found.length > MAX_MEMBERS && html`<p>and ${found.length - MAX_MEMBERS} more: search for them</p>`}</details>`
+}
+
+/** A green verdict has their names too, but a reader would not look for them there. */
+function listExpired(nodes: readonly string[]): Html | undefined {
+  if (nodes.length === 0) return undefined
+  const rows = nodes.slice(0, MAX_MEMBERS).map((node) => html`<li data-key="${node}"><b class="wait">${node}</b></li>`)
+  const summary = html`<summary>Lease expired <span class="count">${nodes.length}</span></summary>`
+  return html`<details data-key="Lease expired" open>${summary}<ul class="rows">${rows}</ul></details>`
 }
 
 function pairsOf({ meta = {} }: Row): string[] {

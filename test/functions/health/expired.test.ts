@@ -42,7 +42,7 @@ describe('a node whose lease has expired without a leave', () => {
         const { status, message, reasons, expired } = await health()
         assert.deepEqual([status, reasons, expired], ['connected', [], [C]])
         assert.match(message, /All 2 members .*\. Expired without having left: app@n3\./)
-        assert.ok((await (await app.request('/')).text()).includes(`Expired without having left: ${C}.`))
+        assert.ok((await (await app.request('/')).text()).includes(`<b class="wait">${C}</b>`))
         const tooFew = await health('?members=3')
         assert.equal(tooFew.message, `Too few members are up: expected 3, got 2. Expired without having left: ${C}.`)
         await run(10, [A, B])
