@@ -1,12 +1,40 @@
 // What the members and their reports show, before any verdict. gaps.ts decides which missing connections are faults,
 // and faults.ts finds their causes.
+import type { Member } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
 import { findOutside, type OutsideNode } from '../model/outside-hosts.ts'
+import type { Duplicate } from './claimants.ts'
 import { type Faults, faultsOf } from './faults.ts'
 import { type Gap, gapsOf, type Reporter } from './gaps.ts'
-import type { HealthInput } from './health.ts'
 import { deployLagMs } from './lag.ts'
+import type { ListInput } from './list.ts'
+import type { StoredReport } from './report.ts'
 import { findUnlisted, type UnlistedFinding } from './unlisted.ts'
+
+/** A node's last report, and until when it counts, in ms since the Unix epoch. */
+export interface KeptReport {
+  readonly report: StoredReport
+  readonly until: number
+}
+
+/** The input of `deriveHealth`. */
+export interface HealthInput extends ListInput {
+  readonly members: readonly Member[]
+  readonly hasRegistry?: boolean | undefined
+  readonly reportOf: (node: NodeName) => KeptReport | undefined
+  readonly duplicateOf?: ((node: NodeName) => Duplicate | undefined) | undefined
+  /** Whether a node has declared that it keeps no connections. */
+  readonly isConnectionless?: ((node: NodeName) => boolean) | undefined
+  /** Whether the topology's mesh is partial. A sidecar has its own setting, which its report has. */
+  readonly isPartial: boolean
+  /** The topology's `hosts`, if it has any. */
+  readonly hosts?: readonly string[] | undefined
+  /** The polling interval, or the longest TTL of the sources if that is longer. */
+  readonly periodMs?: number | undefined
+  /** Whether to show each member's missing peers. By default, up to `MAX_DETAILED_MEMBERS` members. */
+  readonly isDetailed?: boolean | undefined
+  readonly now: number
+}
 
 /** The input of the rules in rules.ts. */
 export interface Evidence extends Pick<HealthInput, 'reportOf'> {

@@ -3,7 +3,8 @@
 import { joinMessages, listNames } from '../common/excerpt.ts'
 import type { Member } from '../model/member.ts'
 import { basenameOf, type NodeName } from '../model/node-name.ts'
-import { deriveHealth, type Health, type HealthInput, MAX_DETAILED_MEMBERS, MEMBER_STATUSES } from './health.ts'
+import type { HealthInput } from './evidence.ts'
+import { deriveHealth, type Health, MAX_DETAILED_MEMBERS, MEMBER_STATUSES } from './health.ts'
 import type { HealthReason } from './reasons.ts'
 
 interface JudgedGroup extends Health {

@@ -4,12 +4,11 @@
 // Invariant: `connected` needs a complete list of members, and from each of them a current report that has all its
 // peers and no hanging sync. Whatever else is not a fault is `unknown`. The reports are waived only if every member has
 // declared that it keeps no connections.
-import type { Duplicate } from './claimants.ts'
 import { listNames } from '../common/excerpt.ts'
 import type { Member } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
-import { collectEvidence } from './evidence.ts'
-import { describeEmptySources, describeList, isScaledToZero, type ListInput } from './list.ts'
+import { collectEvidence, type HealthInput } from './evidence.ts'
+import { describeEmptySources, describeList, isScaledToZero } from './list.ts'
 import { describeDuplicates, describeUnknown, describeOutside, type HealthReason } from './reasons.ts'
 import type { DisconnectCount, MissingPeer, StoredReport } from './report.ts'
 import { judgeMembers } from './rules.ts'
@@ -23,31 +22,6 @@ export const MAX_DETAILED_MEMBERS = 1_000
 
 // The same size limit leaves room for each member's latest reasons only.
 const MAX_SHOWN_REASONS = 3
-
-/** A node's last report, and until when it counts, in ms since the Unix epoch. */
-export interface KeptReport {
-  readonly report: StoredReport
-  readonly until: number
-}
-
-/** The input of {@link deriveHealth}. */
-export interface HealthInput extends ListInput {
-  readonly members: readonly Member[]
-  readonly hasRegistry?: boolean | undefined
-  readonly reportOf: (node: NodeName) => KeptReport | undefined
-  readonly duplicateOf?: ((node: NodeName) => Duplicate | undefined) | undefined
-  /** Whether a node has declared that it keeps no connections. */
-  readonly isConnectionless?: ((node: NodeName) => boolean) | undefined
-  /** Whether the topology's mesh is partial. A sidecar has its own setting, which its report has. */
-  readonly isPartial: boolean
-  /** The topology's `hosts`, if it has any. */
-  readonly hosts?: readonly string[] | undefined
-  /** The polling interval, or the longest TTL of the sources if that is longer. */
-  readonly periodMs?: number | undefined
-  /** Whether to show each member's missing peers. By default, up to {@link MAX_DETAILED_MEMBERS} members. */
-  readonly isDetailed?: boolean | undefined
-  readonly now: number
-}
 
 /** Whether the members of a topology are connected. */
 export interface Health {

@@ -1,7 +1,8 @@
 // What a registry adds to the health of its members. It concerns the whole topology, whatever its groups are.
 import { listNames } from '../common/excerpt.ts'
 import type { NodeName } from '../model/node-name.ts'
-import type { Health, HealthInput } from './health.ts'
+import type { HealthInput } from './evidence.ts'
+import type { Health } from './health.ts'
 import type { HealthReason } from './reasons.ts'
 
 const EXPIRED = 'Such a node has died, or cannot reach the function.'

@@ -7,7 +7,6 @@
 // 4. The rest are `connected`.
 import type { NodeName } from '../model/node-name.ts'
 import type { Evidence } from './evidence.ts'
-import type { Health } from './health.ts'
 import {
   describeDuplicates,
   describeFaults,
@@ -24,7 +23,7 @@ export interface Verdicts {
   readonly isAnyUnknown: boolean
   /** The cause of each unknown member that no other reason is about. */
   readonly unexplained: ReadonlyMap<NodeName, UnknownCode>
-  readonly statusOf: (node: NodeName) => Health['status']
+  readonly statusOf: (node: NodeName) => 'degraded' | 'unknown' | 'connected'
 }
 
 /** The evidence, with what follows from the faults. */

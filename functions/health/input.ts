@@ -1,5 +1,5 @@
 // Collects what this instance knows about a topology, as the input of `deriveHealth`.
-import type { HealthInput, KeptReport } from '../../core/health/health.ts'
+import type { HealthInput, KeptReport } from '../../core/health/evidence.ts'
 import type { SourceSummary } from '../../core/health/list.ts'
 import type { CachedSource } from '../cache/cached-source.ts'
 import { NO_RESPONSE_YET, type TopologyCache } from '../cache/topology-cache.ts'

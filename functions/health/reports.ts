@@ -1,5 +1,5 @@
 // The reports that arrive with requests. Those of plan requests stay with this instance.
-import type { KeptReport } from '../../core/health/health.ts'
+import type { KeptReport } from '../../core/health/evidence.ts'
 import { type HealthReport, parseReport, receiveReport } from '../../core/health/report.ts'
 import type { UnlistedCaller } from '../../core/health/unlisted.ts'
 import { type Member, memberNamed } from '../../core/model/member.ts'

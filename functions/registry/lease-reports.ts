@@ -2,7 +2,7 @@
 import { type Duplicate, duplicateOf } from '../../core/health/claimants.ts'
 import { claimantsOf, type Lease } from '../../core/api/lease.ts'
 import { processIdsOf } from '../../core/api/workers.ts'
-import type { KeptReport } from '../../core/health/health.ts'
+import type { KeptReport } from '../../core/health/evidence.ts'
 import { isLate } from '../../core/health/report.ts'
 
 /** The leases that this instance has last read or written. */

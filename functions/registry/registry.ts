@@ -14,7 +14,7 @@ import {
   type RegistryClock,
 } from '../../core/api/lease.ts'
 import { claimWithWorkers, releaseWithWorkers } from '../../core/api/workers.ts'
-import type { KeptReport } from '../../core/health/health.ts'
+import type { KeptReport } from '../../core/health/evidence.ts'
 import type { Member } from '../../core/model/member.ts'
 import type { TopologyConfig } from '../../core/config/function-config.ts'
 import { type RegistryOptions, registryOptionsSchema } from '../../core/sources/registry.ts'

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { deriveHealth, type HealthInput, type KeptReport } from '../../../core/health/health.ts'
+import type { HealthInput, KeptReport } from '../../../core/health/evidence.ts'
+import { deriveHealth } from '../../../core/health/health.ts'
 import { type HealthReport, parseReport, receiveReport } from '../../../core/health/report.ts'
 import { up } from '../../../core/model/member.ts'
 import { apart, nodesOf, reportOf, WHOLE, type Wiring } from '../../support/reports.ts'
