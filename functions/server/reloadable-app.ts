@@ -38,8 +38,8 @@ interface ServerParts {
 }
 
 const WITHOUT_AUTH =
-  'the config has no auth, so every program on this machine can register nodes, and so can every caller of a proxy ' +
-  'here: add a token (rollcall token creates one), or set auth: none'
+  'the config has no auth, so every program on this machine can register nodes, and so may the callers of a proxy ' +
+  'on it: add a token (rollcall token creates one), or set auth: none'
 const BINDINGS = { shortcuts: { enforcesLength: true, compile: compileOnce } }
 
 /** Creates the app. It throws as `serve` of functions/node.ts, and so does a reload. */

@@ -26,7 +26,7 @@ test('docs/reference/errors.md has one cause and next step for every error code,
 // The compiler checks the errors that are thrown. These have the type `string`, because they may come from a user's program too.
 test('an error that is written as data has a known code, and so has a reason of the health', () => {
   const written = found(program, /\b(?:code:|problem\(\d+,) '([a-z]\w*)'/g)
-  const reasons = found(read('docs/guides/health.md'), /^\| `(\w+)` \| `(?:degraded|unknown)` \|/gm)
+  const reasons = found(read('docs/guides/health.md'), /^\| `(\w+)` \| (?:`degraded`|`unknown`|No effect) \|/gm)
   assert.ok(written.length > 0)
   assert.deepEqual(
     written.filter((code) => !codes.includes(code) && !reasons.includes(code)),

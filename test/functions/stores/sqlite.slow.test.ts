@@ -4,7 +4,7 @@ import { after, before, it } from 'node:test'
 import { membersDocumentSchema } from '../../../core/api/documents.ts'
 import { type Running, startCli, temporaryDirectory } from '../../support/cli-process.ts'
 
-const CONFIG = 'topologies: { web: { sources: [{ registry: { ttl: 10m } }] } }'
+const CONFIG = '{ auth: none, topologies: { web: { sources: [{ registry: { ttl: 10m } }] } } }'
 const CLIENTS = 20
 const REGISTRATIONS = 400
 
