@@ -128,6 +128,30 @@ describe("a function's log", () => {
     )
   })
 
+  it('gives the nodes their ttl from the first return, if a monitor has got through before them', async () => {
+    const { app, clock, run, changes } = await start()
+    clock.pass(600_000)
+    await app.request(MEMBERS)
+    clock.pass(20_000)
+    await run(20, WHOLE, [A])
+    await run(60)
+    assert.doesNotMatch(changes().join(), /node_expired/)
+  })
+
+  it('has no expiry from an instance that was frozen while the node returned and left', async () => {
+    let shared
+    const stores = { memory: (options) => (shared ??= openMemoryStore(options)) }
+    const { app, clock, run, leave } = await start({ stores })
+    const frozen = setUp({ stores, now: clock.now })
+    clock.pass(600_000)
+    await frozen.app.request(MEMBERS)
+    await run(10)
+    await leave(D)
+    await run(200, WHOLE, [A, B, C])
+    for (const each of [app, frozen.app]) await each.request(MEMBERS)
+    assert.doesNotMatch(JSON.stringify(frozen.log.lines), /node_expired/)
+  })
+
   it('does not blame the nodes if none has returned', async () => {
     const { app, clock, changes } = await start()
     for (let minute = 0; minute < 3; minute++) {

@@ -30,7 +30,7 @@ async function start(bodyOf = KINDS['Erlang nodes'], web = {}) {
   }
 
   await run(60, NODES)
-  return { app, run, health }
+  return { app, clock, put, run, health }
 }
 
 describe('a node whose lease has expired without a leave', () => {
@@ -80,6 +80,20 @@ describe('a node that is connected without a lease', () => {
     assert.deepEqual([status, expired], ['connected', [C]])
     assert.match(message, /each other\. Still connected, but without a lease: app@n3\./)
     await run(10, [A, B])
+    assert.equal((await health()).expired, undefined)
+  })
+
+  it('is named by a report that comes right after another', async () => {
+    const { put, run, health } = await start()
+    await run(600, [A, B])
+    await put(A, withDelisted(A))
+    assert.deepEqual((await health()).expired, [C])
+  })
+
+  it('is not named while the nodes return after an outage', async () => {
+    const { clock, run, health } = await start()
+    clock.pass(600_000)
+    await run(10, [A, B], withDelisted)
     assert.equal((await health()).expired, undefined)
   })
 
