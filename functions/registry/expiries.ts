@@ -5,14 +5,14 @@
 //
 // Nothing is written when a lease expires, but a store keeps it for another TTL. Each instance that reads it meanwhile
 // confirms it at most once.
-import { isIdle, type Lease, outcomeAt, type RegistryInstant } from '../../core/api/lease.ts'
+import { isIdle, type Lease, outcomeAt, type RegistryInstant, remainingMs } from '../../core/api/lease.ts'
 import type { SavedState } from '../cache/saved-state.ts'
 
 /** One expired lease, as plain JSON. */
 export interface Expiry extends Pick<Lease, 'expiresAt' | 'ttlMs'> {
   readonly id: string
   readonly phase: 'pending' | 'confirmed' | 'returned'
-  /** When the phase began. */
+  /** When it became pending, and once it is confirmed, from when its five minutes count. */
   readonly since: number
 }
 
@@ -52,8 +52,7 @@ export function createExpiries({ now, saved, confirmed }: ExpiriesOptions): Expi
   const known = () => (restored ??= restore(saved))
   const ageOf = (time: number) => Math.abs(now() - time)
 
-  function enter(node: string, expiry: Omit<Expiry, 'since'>): void {
-    const next = { ...expiry, since: now() }
+  function enter(node: string, next: Expiry): void {
     known().set(node, next)
     if (next.phase === 'returned') return saved?.set(KEY + node, undefined, 0)
     // Versions before 0.7.0 read this number too.
@@ -70,14 +69,17 @@ export function createExpiries({ now, saved, confirmed }: ExpiriesOptions): Expi
     const isRefilling = !isComplete(at) && !isIdle(at)
     if (waitedMs < (isRefilling ? 2 : 1) * at.ttlMs) return
     if (isComplete(at) && waitedMs > TRACEABLE_TTLS * at.ttlMs) enter(node, { ...expiry, phase: 'returned' })
-    else confirm(node, expiry, isIdle(at))
+    else confirm(node, { ...expiry, since: now() }, isIdle(at))
   }
 
   return {
-    notice({ member: { node, id, status }, expiresAt, ttlMs }, at) {
+    notice(lease, at) {
+      const { member, expiresAt, ttlMs } = lease
+      const { node, id, status } = member
       if (status === 'leaving' || known().get(node)?.expiresAt === expiresAt) return
       const expiry = { id, expiresAt, ttlMs, phase: 'pending' as const, since: now() }
-      if (isComplete(at)) confirm(node, expiry, false)
+      // DynamoDB can keep a lease for days, and each new instance would take its expiry for news.
+      if (isComplete(at)) confirm(node, { ...expiry, since: at.now + remainingMs(lease, at) }, false)
       else enter(node, expiry)
     },
 
@@ -87,7 +89,7 @@ export function createExpiries({ now, saved, confirmed }: ExpiriesOptions): Expi
       if (expiry === undefined || expiry.phase === 'returned' || expiry.expiresAt === expiresAt) return false
       const isPending = expiry.phase === 'pending'
       if (isPending && expiry.id !== id) confirm(node, expiry, false)
-      enter(node, { ...expiry, phase: 'returned' })
+      enter(node, { ...expiry, phase: 'returned', since: now() })
       return isPending && expiry.id === id
     },
 

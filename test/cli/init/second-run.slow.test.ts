@@ -320,7 +320,7 @@ it("init --upgrade beside a JavaScript service says how to install the new tarba
   assert.doesNotMatch(await upgrade('worker'), /in your service/)
 })
 
-it("the naming script still runs after a checkout by Git for Windows, also an older project's after its upgrade", async (t) => {
+it("the naming script survives Git for Windows, also an older project's after its upgrade", async (t) => {
   await enterApp(t)
   await init('worker')
   const git = (...args: string[]) => execFileSync('git', ['-c', 'core.autocrlf=true', ...args], { stdio: 'pipe' })

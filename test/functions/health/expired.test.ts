@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { healthDocumentSchema } from '../../../core/api/documents.ts'
 import { statusPage } from '../../../functions/routes/status-page.ts'
+import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { nodesOf, reportOf } from '../../support/reports.ts'
 import { topologiesOf } from '../../support/scripted.ts'
 import { MEMBERS, setUp } from '../registry/registry-app.ts'
@@ -14,9 +15,9 @@ const KINDS = {
 }
 
 /** A cluster that is connected. */
-async function start(bodyOf = KINDS['Erlang nodes'], web = {}) {
+async function start(bodyOf = KINDS['Erlang nodes'], web = {}, stores = { memory: openMemoryStore }) {
   const topologies = topologiesOf({ web: { sources: [{ registry: {} }], ...web } })
-  const { app, clock, put } = setUp({ topologies, routes: { '/': statusPage } })
+  const { app, clock, put } = setUp({ topologies, stores, routes: { '/': statusPage } })
 
   async function run(seconds: number, nodes: string[], body = bodyOf): Promise<void> {
     for (let passed = 0; passed < seconds; passed += 10) {
@@ -50,6 +51,17 @@ describe('a node whose lease has expired without a leave', () => {
       })
     }
   }
+
+  it('is not named by a new instance that finds the lease long afterwards', async () => {
+    let shared
+    // With a clock that stands still, the store deletes nothing.
+    const open = async (options) => (shared ??= await openMemoryStore({ ...options, context: { now: () => 0 } }))
+    const { clock, run } = await start(undefined, {}, { memory: open })
+    await run(600, [A, B])
+    const { app } = setUp({ stores: { memory: open }, now: clock.now })
+    const { status, expired } = await (await app.request('/v1/topologies/web/health')).json()
+    assert.deepEqual([status, expired], ['connected', undefined])
+  })
 
   it('is the last reason of a cluster that is not connected', async () => {
     const { run, health } = await start(undefined, { policy: { minPeers: 2 } })

@@ -190,7 +190,7 @@ suite('The leases in a real PostgreSQL', { skip: missingPrograms('postgres'), ti
     assert.match(error.cause.message, /not allowed in statement pooling mode/)
   })
 
-  test("cannot be written to a read-only database, which the health says, and the log has the server's reason", async (t) => {
+  test('cannot be written to a read-only database, as the health and the log say', async (t) => {
     await server.query('CREATE DATABASE over_quota')
     const url = server.url.replace(/postgres$/, 'over_quota')
     const store = await open('web', url)
