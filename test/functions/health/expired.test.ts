@@ -34,6 +34,17 @@ async function start(bodyOf = KINDS['Erlang nodes'], web = {}, stores = { memory
   return { app, clock, put, run, health }
 }
 
+/** A store that keeps its expired leases, as DynamoDB can for days. */
+function neverDeleting(store) {
+  const kept = new Map()
+  async function read() {
+    const { clock, leases } = await store.read()
+    for (const lease of leases) kept.set(lease.member.node, lease)
+    return { clock, leases: [...kept.values()] }
+  }
+  return { ...store, read }
+}
+
 describe('a node whose lease has expired without a leave', () => {
   for (const [kind, bodyOf] of Object.entries(KINDS)) {
     for (const web of [{}, { groupBy: 'basename' }]) {
@@ -54,8 +65,7 @@ describe('a node whose lease has expired without a leave', () => {
 
   it('is not named by a new instance that finds the lease long afterwards', async () => {
     let shared
-    // With a clock that stands still, the store deletes nothing.
-    const open = async (options) => (shared ??= await openMemoryStore({ ...options, context: { now: () => 0 } }))
+    const open = async (options) => (shared ??= neverDeleting(await openMemoryStore(options)))
     const { clock, run } = await start(undefined, {}, { memory: open })
     await run(600, [A, B])
     const { app } = setUp({ stores: { memory: open }, now: clock.now })
