@@ -308,7 +308,7 @@ describe('rollcall serve', () => {
     const { code, stderr } = await run('serve', '--port', port)
     first.child.kill()
     await first.ended
-    assert.match(stderr, new RegExp(`^(?=.*127.0.0.1)(?=.*EADDRINUSE).*\\b${port}\\b`))
+    assert.match(stderr, new RegExp(`^(?=.*127.0.0.1)(?=.*EADDRINUSE).*\\b${port}\\b`, 'm'))
     assert.equal(code, 1)
   })
 })

@@ -43,7 +43,10 @@ async function makeAndRepair(t: TestContext, mistake: Mistake, setup: Setup, fam
   }
   const repaired = await Promise.all(NODES.map((host) => lab.startNode(host, { registers })))
   await untilFullMesh(repaired.map(({ peer }) => peer))
-  if (!isCentral) await untilSays(lab.health, /All 2 members are connected to each other\.\n/)
+  // The nodes were killed, so a name that has not returned has expired without a leave.
+  const formerNames = [...new Set(wrongNames)].filter((name) => registers && !rightNames.includes(name))
+  const rest = formerNames.length > 0 ? ` Expired without having left: ${formerNames.join(', ')}\\. ` : '\n'
+  if (!isCentral) await untilSays(lab.health, new RegExp(`All 2 members are connected to each other\\.${rest}`))
   const { status } = isCentral ? central : repaired[0]
   await untilSays(status, setup === 'client' ? /troubles => #{}/ : /exit code 0$/)
 }
