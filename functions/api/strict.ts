@@ -6,7 +6,7 @@ import { problem } from '../http/problem.ts'
 /** Failed Dependency. Hosts and alert rules would count a 5xx as a failure of the function itself. */
 export const NOT_CONNECTED_STATUS = 424
 
-/** Throws `bad_query` for a key that is a slip for one of the two. Any other may be a monitor's cache buster. */
+/** Throws `bad_query` for a key that is a typo of one of the two. Any other may be a monitor's cache buster. */
 export function refuseMistypedKeys(keys: readonly string[]): void {
   const mistyped = keys.find((key) => /strict|member/i.test(key) && key !== 'strict' && key !== 'members')
   if (mistyped === undefined) return

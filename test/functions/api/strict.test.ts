@@ -110,9 +110,9 @@ describe('GET health?strict', { timeout: 60_000 }, () => {
   })
 })
 
-it("a slip in a monitor's query fails it, but a cache buster does not", async () => {
+it("a typo in a monitor's query fails it, but a cache buster does not", async () => {
   const { app } = setUp()
-  const slips = [
+  const typos = [
     'strict?members=3',
     'strict&member=3',
     'strict&amp;members=3',
@@ -120,7 +120,7 @@ it("a slip in a monitor's query fails it, but a cache buster does not", async ()
     '?strict',
     'Strict',
   ]
-  for (const query of slips)
+  for (const query of typos)
     assert.deepEqual(await refusal(app.request(`${HEALTH}?${query}`)), [400, 'bad_query'], query)
   assert.equal((await app.request(`${HEALTH}?strict&members=3&_=17&cb=member`)).status, 424)
 })
