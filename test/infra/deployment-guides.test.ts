@@ -71,7 +71,7 @@ describe('the deployment guides', () => {
       Object.keys(JSON.parse(read(file)).scripts),
     )
     const text = DEPLOYMENTS.map(([page]) => read(page)).join('')
-    const names = [...text.matchAll(/npm run (\w+)/g)].map(([, name = '']) => name)
+    const names = [...text.matchAll(/npm run ([\w-]+)/g)].map(([, name = '']) => name)
     assert.ok(names.length > 5)
     for (const name of names) assert.ok(scripts.includes(name), name)
   })
