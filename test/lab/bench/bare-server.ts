@@ -1,43 +1,40 @@
+// The baseline of the HTTP figures, with the paths of a function. It parses the body of each request, and returns the
+// response that was last sent to `PUT /response`. It checks nothing, and has no log.
 import type { Server } from 'node:http'
+import { gunzipSync } from 'node:zlib'
 import { createAdaptorServer } from '@hono/node-server'
 import { Hono } from 'hono'
 
-// The baseline of the HTTP figures, with the paths of a function. `node bare-server.ts URL` fetches the members at URL once, and returns this
-// answer to every GET. It parses the body of each POST. It checks nothing, and has no log.
-const [url = ''] = process.argv.slice(2)
-const members = await take(url)
+const TOPOLOGY = '/v1/topologies/:topology'
 // As in functions/cache/snapshot.ts, a long list is encoded once.
-const list = members.text.length < 16_384 ? members.text : new TextEncoder().encode(members.text)
-let planned: { readonly plan: unknown; readonly headers: Record<string, string> } | undefined
-
-async function take(
-  from: string | URL,
-  init?: RequestInit,
-): Promise<{ text: string; headers: Record<string, string> }> {
-  const response = await fetch(from, init)
-  if (!response.ok) throw new Error(`expected an answer, got ${response.status}`)
-  const kept = [...response.headers].filter(
-    ([name]) => !/^(connection|content-(length|encoding)|date|keep-alive)$/.test(name),
-  )
-  return { text: await response.text(), headers: Object.fromEntries(kept) }
-}
+const LONG_BYTES = 16_384
+let headers: Record<string, string> = {}
+let body: string | Buffer = ''
+/** The lines of a plan before its state. */
+let planLines = ''
 
 // With a plain object of headers, the adapter for Node does not make a `Headers`. `c.body` and `c.json` would, and take longer.
 const app = new Hono()
-app.get('/v1/topologies/:topology/members', (c) => {
-  const { headers } = members
-  const isUnchanged = c.req.header('if-none-match') === headers.etag
-  return isUnchanged ? new Response(null, { status: 304, headers }) : new Response(list, { headers })
+app.put('/response', async (c) => {
+  const given = await c.req.json()
+  const bytes = Buffer.from(given.base64, 'base64')
+  headers = given.headers
+  body = bytes.length < LONG_BYTES && !headers['content-encoding'] ? String(bytes) : bytes
+  planLines = String(bytes).replace(/^state .*\n/m, '')
+  return c.body(null, 204)
 })
-// The first request gets a plan from the function. Each plan has the state of its caller, so each response is serialised again.
-app.post('/v1/topologies/:topology/plan', async (c) => {
-  const asked: unknown = await c.req.json()
-  if (planned === undefined) {
-    const { text, headers } = await take(new URL('plan', url), { method: 'POST', body: JSON.stringify(asked) })
-    planned = { plan: JSON.parse(text), headers }
-  }
-  return new Response(JSON.stringify(planned.plan), { headers: planned.headers })
+app.get(`${TOPOLOGY}/members`, () => new Response(body, { headers }))
+app.put(`${TOPOLOGY}/members/:node`, async (c) => {
+  await c.req.json()
+  return new Response(body, { headers })
 })
+// Each plan has the state of its caller, so that is serialised again.
+app.post(`${TOPOLOGY}/plan`, async (c) => {
+  const isCompressed = c.req.header('content-encoding') === 'gzip'
+  const { state } = isCompressed ? JSON.parse(String(gunzipSync(await c.req.arrayBuffer()))) : await c.req.json()
+  return new Response(`${planLines}state ${JSON.stringify(state)}\n`, { headers })
+})
+
 const server = createAdaptorServer({ fetch: app.fetch }) as Server
 // As in functions/node.ts. A busy server would close connections whose next request has already arrived.
 server.keepAliveTimeout = 75_000

@@ -4,6 +4,7 @@ import { mkdtemp, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { parse } from 'yaml'
 import { run } from '../../package/installed.ts'
+import { type Serving, startServer } from './child.ts'
 
 /** The checkout, and a directory for temporary files. */
 export interface Place {
@@ -37,6 +38,13 @@ export async function generateWorker(place: Place): Promise<GeneratedFunction> {
   await run(['env', 'WRANGLER_SEND_METRICS=false', ...deploy], { cwd, bin })
   const config = JSON.stringify(parse(await readFile(join(cwd, 'rollcall.yaml'), 'utf8')))
   return { file: join(cwd, 'dist/worker.js'), config, token }
+}
+
+/** Starts what `init serve` writes, on a free port of the loopback. It writes its log to a file. */
+export async function startGeneratedServer(place: Place): Promise<Serving & { readonly token: string }> {
+  const { cwd, token } = await init('serve', place)
+  const command = ['node_modules/.bin/rollcall', 'serve', '--port', '0']
+  return { ...(await startServer(command, { root: cwd, log: join(cwd, 'log') })), token }
 }
 
 async function init(host: string, { root, directory }: Place): Promise<{ cwd: string; token: string }> {

@@ -1,5 +1,7 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { CALLER } from '../../../functions/http/rate-limit.ts'
 import { elapsedMs } from './figure.ts'
 
 /**
@@ -12,6 +14,11 @@ export function requestsPerSecond(
 ): Promise<number> {
   const request = requestOf(url, parts)
   return sendAll(url, { requests: Array.from({ length: count }, () => request), expected, connections })
+}
+
+/** Waits until a token's rate limit allows so many more requests. A benchmark is faster than that limit. */
+export function waitForRateLimit(count: number): Promise<void> {
+  return sleep((count / CALLER.perSecond) * 1_000)
 }
 
 /** Sends a PUT to each path, with a body of its own, like `sendAll`. */
@@ -38,12 +45,12 @@ export async function sendAll(
   }
 }
 
-interface RequestParts {
+export interface RequestParts {
   /** @default GET */
   readonly method?: string
   readonly headers?: Readonly<Record<string, string>>
-  /** JSON. */
-  readonly body?: string
+  /** JSON, unless the headers name another type. */
+  readonly body?: string | Buffer
 }
 
 export interface LoadOptions extends RequestParts {
@@ -57,7 +64,8 @@ export function requestOf(url: string, { method = 'GET', headers, body }: Reques
   const { host, pathname, search } = new URL(url)
   const content = body && { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }
   const lines = Object.entries({ host, ...content, ...headers }).map(([name, value]) => `${name}: ${value}\r\n`)
-  return Buffer.from(`${method} ${pathname}${search} HTTP/1.1\r\n${lines.join('')}\r\n${body ?? ''}`)
+  const head = `${method} ${pathname}${search} HTTP/1.1\r\n${lines.join('')}\r\n`
+  return Buffer.concat([Buffer.from(head), Buffer.from(body ?? '')])
 }
 
 function openSockets(url: string, connections: number): Promise<Socket[]> {

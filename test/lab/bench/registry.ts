@@ -3,8 +3,9 @@ import { join } from 'node:path'
 import { type Child, cpuMs, lineOf, type Serving, startNode } from './child.ts'
 import { startEtcd } from './etcd.ts'
 import { compare, type Figure, rateFigure, type Skipped, timeFigure } from './figure.ts'
-import { nodeAt, serveDefaults } from './http.ts'
-import { putAll, requestOf, sendAll } from './load.ts'
+import { startGeneratedServer } from './generated-project.ts'
+import { nodeAt } from './http.ts'
+import { putAll, requestOf, sendAll, waitForRateLimit } from './load.ts'
 import { startPostgres } from '../../peers/postgres/postgres.ts'
 import { missingPrograms } from '../../support/programs.ts'
 
@@ -20,7 +21,7 @@ const WRITES = [
   { callers: `${CONNECTIONS} callers`, connections: CONNECTIONS, count: 2_000, atLeast: 1.2 },
 ]
 // A server runs for weeks, so the compiler gets time to optimise it.
-const WARMUP_WRITES = 20_000
+const WARMUP = { rounds: 4, count: 5_000 }
 
 interface Place {
   readonly root: string
@@ -28,8 +29,8 @@ interface Place {
 }
 
 /**
- * The registrations per second of `rollcall serve` at its defaults, with SQLite. The floor is etcd, which stores the same JSON under the same
- * names through its HTTP gateway. Both sync to the same disk before they respond.
+ * The registrations per second of the project from `init serve`, with SQLite and a token. The floor is etcd, which
+ * stores the same JSON under the same names through its HTTP gateway. Both sync to the same disk before they respond.
  */
 export async function writeFigures(place: Place): Promise<(Figure | Skipped)[]> {
   const name = 'registrations with SQLite against puts of etcd'
@@ -37,16 +38,21 @@ export async function writeFigures(place: Place): Promise<(Figure | Skipped)[]> 
   if (missing !== false) return [{ name, skipped: missing }]
   const started: Child[] = []
   try {
-    const served = await serveDefaults({ registry: {} }, place)
+    const served = await startGeneratedServer(place)
     started.push(served)
     const etcd = await startEtcd(place)
     started.push(etcd)
-    const register = writer(served, (node, body) => requestOf(`${served.url}${PATH}/${node}`, { method: 'PUT', body }))
+    const headers = { authorization: `Bearer ${served.token}` }
+    const register = writer(served, (node, body) =>
+      requestOf(`${served.url}${PATH}/${node}`, { method: 'PUT', headers, body }),
+    )
     const put = writer(etcd, (node, value) => {
       const body = JSON.stringify({ key: btoa(`${PATH}/${node}`), value: btoa(value) })
       return requestOf(`${etcd.url}/v3/kv/put`, { method: 'POST', body })
     })
-    for (const write of [register, put]) await write({ count: WARMUP_WRITES, connections: CONNECTIONS })
+    for (let round = 0; round < WARMUP.rounds; round++) {
+      for (const write of [register, put]) await write({ count: WARMUP.count, connections: CONNECTIONS })
+    }
     const figures: Figure[] = []
     for (const { callers, atLeast, ...load } of WRITES) {
       const rates = await compare(
@@ -65,9 +71,10 @@ export async function writeFigures(place: Place): Promise<(Figure | Skipped)[]> 
 /** Makes a function that sends `count` registrations with new ids to a server, and returns how many it stored per second. */
 function writer({ url }: Serving, requestFor: (node: string, registration: string) => Buffer) {
   let sent = 0
-  return ({ count, connections }: { count: number; connections: number }): Promise<number> => {
+  return async ({ count, connections }: { count: number; connections: number }): Promise<number> => {
     const requests = Array.from({ length: count }, () => requestFor(nodeAt(sent++ % RESTARTING), newRegistration()))
-    return sendAll(url, { requests, expected: 200, connections })
+    await waitForRateLimit(count)
+    return await sendAll(url, { requests, expected: 200, connections })
   }
 }
 
