@@ -1,16 +1,20 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import type { TestContext } from 'node:test'
 import { temporaryDirectory } from './cli-process.ts'
 import type { Host, Network } from './namespaces.ts'
 import { until } from './until.ts'
+
+/** A test's context, or anything else that runs cleanups when it ends. */
+export interface Lifetime {
+  after(cleanUp: () => unknown): void
+}
 
 /**
  * Delays each packet to and from a host by `ms`, until the test ends. Many kernels have no `tc netem`, so the packets
  * pass through `vde_switch` and `wirefilter`. `lose` and `split` keep working for that host.
  */
-export async function addLatency(t: TestContext, network: Network, host: Host, ms: number): Promise<void> {
+export async function addLatency(t: Lifetime, network: Network, host: Host, ms: number): Promise<void> {
   const directory = await temporaryDirectory()
   t.after(() => directory.remove())
   const socket = join(directory.path, 'switch')

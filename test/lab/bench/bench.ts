@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { inspect, parseArgs } from 'node:util'
 import { clientDeployFigures } from './client-deploys.ts'
 import { clientJoinFigures } from './client-joins.ts'
+import { clientLatencyFigures } from './client-latency.ts'
 import { clientMeshFigures } from './client-mesh.ts'
 import { clientRestFigures } from './client-rest.ts'
 import { coldFigures, edgeFigures, firstRequestFigures } from './edge.ts'
@@ -37,6 +38,7 @@ const parts: Record<string, (place: Place) => Promise<readonly (Figure | Skipped
   mesh: async (place) => [...(await meshFigures(place)), ...(await restFigures(place))],
   'controller-joins': joinFigures,
   'client-joins': clientJoinFigures,
+  'client-latency': clientLatencyFigures,
   'client-rest': clientRestFigures,
   'client-mesh': clientMeshFigures,
   'client-deploys': clientDeployFigures,
@@ -45,7 +47,7 @@ const parts: Record<string, (place: Place) => Promise<readonly (Figure | Skipped
   usage: usageFigures,
 }
 
-const CLIENT_PARTS = ['client-joins', 'client-rest', 'client-mesh', 'client-deploys']
+const CLIENT_PARTS = ['client-joins', 'client-latency', 'client-rest', 'client-mesh', 'client-deploys']
 const GROUPS = new Map([
   ['client', CLIENT_PARTS],
   ['joins', ['controller-joins', ...CLIENT_PARTS]],
@@ -56,7 +58,7 @@ const USAGE = `usage: npm run bench -- [--json] [--check] [PART ...]
 Measures rollcall against floors that run beside it, and prints each figure with its aim. PART is one or more of
 ${Object.keys(parts).join(', ')}; all by default. --json prints one JSON document.
 client runs the client-* parts, and joins adds controller-joins to them.
-The variable ROUNDS sets the number of rounds in client-joins, client-mesh and recovery.
+The variable ROUNDS sets the number of rounds in client-joins, client-latency, client-mesh and recovery.
 SCENARIO limits recovery to the scenarios whose name contains it, and SETUP to such setups.
 CLUSTERS sets how many clusters recovery runs at once, and MEMBERS the size of the cluster in members.
 Ends with 1 when a part failed; an aim that was not met is no failure.

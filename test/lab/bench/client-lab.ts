@@ -8,7 +8,7 @@ import { defaultRelease } from '../../support/otp.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { makeRelease } from './erlang-client.ts'
 
-const CLI = 'dist/agent/cli.js'
+export const CLI = 'dist/agent/cli.js'
 const RELEASED = '0.4.0'
 // All nodes share this machine, so a scheduler that busy-waits takes CPU time from the others.
 const SHARED_MACHINE = '+S 1 +sbwt none +sbwtdcpu none +sbwtdio none'.split(' ')

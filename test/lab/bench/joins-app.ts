@@ -4,7 +4,8 @@ import type { RunningRelease } from '../../peers/elixir/releases.ts'
 /**
  * An application that prints when things happen, in ms of the system's clock. Its epmd module notes when the distribution starts, so that no
  * figure has the start of the VM in it. With `DIAL`, it resolves that name and dials each address in `start/2`, as libcluster does.
- * With `POLLS` it repeats that every 5 s, as libcluster does by default.
+ * With `POLLS` it repeats that every 5 s, as libcluster does by default. With `AT_ONCE` it dials all addresses
+ * concurrently, as dns_cluster does.
  * With `ROLLCALL_URL` it starts the Erlang client, which registers if `REGISTER` is `true`.
  */
 export const TIMED_APP = `
@@ -44,9 +45,16 @@ export const TIMED_APP = `
     defp children(url), do: [{:rollcall, url: url, topology: "web", register: System.get_env("REGISTER") == "true"}]
 
     defp dial(name) do
-      server = {{127, 0, 0, 1}, String.to_integer(System.fetch_env!("DNS_PORT"))}
+      {:ok, address} = :inet.parse_address(to_charlist(System.get_env("DNS_ADDRESS", "127.0.0.1")))
+      server = {address, String.to_integer(System.fetch_env!("DNS_PORT"))}
       listed = for ip <- :inet_res.lookup(to_charlist(name), :in, :a, nameservers: [server]), do: :"app@#{:inet.ntoa(ip)}"
-      for peer <- listed -- [node() | Node.list(:connected)], do: Node.connect(peer)
+      missing = listed -- [node() | Node.list(:connected)]
+
+      if System.get_env("AT_ONCE") do
+        missing |> Task.async_stream(&Node.connect/1, max_concurrency: max(1, length(missing))) |> Stream.run()
+      else
+        Enum.each(missing, &Node.connect/1)
+      end
     end
 
     defp watch do
