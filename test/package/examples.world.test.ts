@@ -1,10 +1,8 @@
 // Copies each directory of examples/ out of the packed package, installs the tarball into it, and runs it.
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { cp, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { delimiter, dirname, join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { createClient } from '../../clients/typescript/client.ts'
 import manifest from '../../package.json' with { type: 'json' }
@@ -16,6 +14,7 @@ import { missingPrograms } from '../support/programs.ts'
 import { isFull, itInFullRun } from '../support/suites.ts'
 import { until } from '../support/until.ts'
 import { installPackage, run } from './installed.ts'
+import { start } from './terminal.ts'
 
 // wrangler reads these variables when it is loaded. They keep the tests off the network.
 Object.assign(process.env, { CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND_METRICS: 'false' })
@@ -36,35 +35,6 @@ async function install(example, { packages = [], installer = NPM, rollcall = tar
   await cp(join(root, 'examples', example), cwd, { recursive: true })
   await run([...installer, rollcall, ...packages], { cwd, bin })
   return cwd
-}
-
-/** Starts a command in a process group of its own, as a terminal does. `interrupt` is Ctrl-C. */
-function start(t, [program, ...args], { cwd, env = {} }) {
-  const path = `${bin}${delimiter}${process.env.PATH}`
-  const child = spawn(program, args, { cwd, env: { ...process.env, PATH: path, ...env }, detached: true })
-  let output = ''
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text))
-  // The pipes close when the last process of the group has ended.
-  let isRunning = true
-  const ended = once(child, 'close').finally(() => (isRunning = false))
-  const signal = (name) => {
-    if (isRunning) process.kill(-Number(child.pid), name)
-    return ended
-  }
-  t.after(() => signal('SIGKILL'))
-  const hint = () => output
-  return {
-    output: hint,
-    ended,
-    interrupt: () => signal('SIGINT'),
-    kill: () => signal('SIGKILL'),
-    says: (pattern) => until(String(pattern), () => pattern.test(output), { hint }),
-    /** Waits until the last line of a node about its peers has these. */
-    hasPeers: (node, peers) => {
-      const last = () => output.match(new RegExp(`^${node}: .*peers \\[.*\\]$`, 'gm'))?.at(-1)
-      return until(`${node} to have [${peers}]`, () => last()?.endsWith(`[${peers.join(' ')}]`), { hint })
-    },
-  }
 }
 
 describe('examples/hono', { skip: missing }, () => {
