@@ -54,7 +54,8 @@ describe('tsc --strict, with the installed package', { skip: missing || missingT
   })
 
   it('compiles every example of the manual as TypeScript', async () => {
-    await assertCompiles(examples('m?[jt]s|javascript|typescript', 'ts'))
+    const mesh = { 'cache.mts': await readDocument('examples/mesh/cache.mts') }
+    await assertCompiles({ ...examples('m?[jt]s|javascript|typescript', 'ts'), ...mesh })
   })
 
   it('compiles every JavaScript example of the manual as JavaScript', async () => {

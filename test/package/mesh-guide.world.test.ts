@@ -12,7 +12,7 @@ import { blocks, readDocument } from '../support/documents.ts'
 import { freePorts } from '../support/free-ports.ts'
 import { authFor } from '../support/serve-process.ts'
 import { soon, until } from '../support/until.ts'
-import { installPackage } from './installed.ts'
+import { installPackage, run } from './installed.ts'
 
 const HOST = '127.0.0.1'
 const TOKEN = 'the-token-of-the-services'
@@ -20,7 +20,7 @@ const bin = dirname(process.execPath)
 const { directory: cwd, missing, remove } = await installPackage(bin)
 after(remove)
 
-const [program] = blocks(await readDocument('docs/guides/javascript-mesh.md'), 'ts')
+const [copyProgram] = blocks(await readDocument('docs/guides/javascript-mesh.md'), 'sh')
 
 function start(t, args, env = {}) {
   const child = spawn(process.execPath, args, { cwd, env: { ...process.env, ...env } })
@@ -88,7 +88,7 @@ async function sendRubbishAndReset({ port }) {
 it('the cache of the mesh guide replicates through a crash, a shutdown and an outage of the function', {
   skip: missing,
 }, async (t) => {
-  await writeFile(join(cwd, 'cache.mts'), program)
+  await run(['sh', '-c', copyProgram], { cwd, bin })
   const [functionPort, ...ports] = await freePorts(4)
   const { url, client, stop: stopFunction } = await startFunction(t, { port: functionPort, ttl: '10s' })
   const [a, b, c] = ports.map((port) => startService(t, { url, port }))
