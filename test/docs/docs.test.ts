@@ -88,9 +88,7 @@ describe('the documents', () => {
     assert.ok(pages.length > 5, `${pages.length} pages`)
     const early = pages.filter(({ text }) => {
       const [before = ''] = text.split('.bin/rollcall')
-      return !/npm install (\.\/rollcall-|rollcall\b)|npx --yes --package |quickstart\.md#1-install-rollcall/.test(
-        before,
-      )
+      return !/npm install (\.\/rollcall-|rollcall\b)|npx --yes --package |install\.md/.test(before)
     })
     assert.deepEqual(
       early.map(({ path }) => path),
@@ -105,6 +103,11 @@ describe('the documents', () => {
       missing.map(({ path }) => path),
       [],
     )
+  })
+
+  test('the README has at most 900 words', async () => {
+    const words = (await readDocument('README.md')).match(/\S+/g)
+    assert.ok(words.length <= 900, `${words.length} words`)
   })
 
   test('the migration guide names only options that exist', async () => {

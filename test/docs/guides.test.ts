@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { cp, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
@@ -9,15 +9,10 @@ import { promisify } from 'node:util'
 import { parse } from 'yaml'
 import { parseConfig } from '../../core/config/config.ts'
 import { temporaryDirectory } from '../support/cli-process.ts'
-import { blocks, documents, PLACEHOLDER, readDocument } from '../support/documents.ts'
+import { blocks, localRegistry, documents, PLACEHOLDER, readDocument } from '../support/documents.ts'
 import { missingPrograms } from '../support/programs.ts'
 
 const run = promisify(execFile)
-
-/** The text of a guide in docs/guides/. */
-async function guide(name: string): Promise<string> {
-  return await readFile(join(import.meta.dirname, `../../docs/guides/${name}.md`), 'utf8')
-}
 
 test('systemd accepts the units in infra/systemd', { skip: missingPrograms('systemd-analyze') }, async (t) => {
   const directory = await temporaryDirectory({ 'app.service': '[Service]\nExecStart=/bin/sleep 1\n' })
@@ -51,7 +46,7 @@ test('the config in the Lambda variables of infra/README.md is valid', async () 
 test('the server of examples/function-hosts.md registers and lists a node, as docs/reference/api.md shows', {
   skip: missingPrograms('curl'),
 }, async (t) => {
-  const [page, quickstart] = await Promise.all([readDocument('examples/function-hosts.md'), guide('quickstart')])
+  const page = await readDocument('examples/function-hosts.md')
   const program = blocks(page, 'js').find((body) => body.startsWith('// server.js\n')) ?? assert.fail('no server.js')
   const directory = await mkdtemp(join(import.meta.dirname, 'example-'))
   t.after(() => rm(directory, { recursive: true }))
@@ -59,7 +54,7 @@ test('the server of examples/function-hosts.md registers and lists a node, as do
     .replace('rollcall/core', '../../../core/index.ts')
     .replace('rollcall/functions', '../../../functions')
   await writeFile(join(directory, 'server.ts'), entries.replace("functions/node'", "functions/node.ts'"))
-  const ROLLCALL_CONFIG = JSON.stringify(parse(blocks(quickstart, 'yaml')[0] ?? ''))
+  const ROLLCALL_CONFIG = JSON.stringify(parse(await localRegistry()))
   const child = spawn(process.execPath, [join(directory, 'server.ts')], {
     cwd: directory,
     env: { ...process.env, ROLLCALL_CONFIG, PORT: '0' },

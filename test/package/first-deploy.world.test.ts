@@ -14,7 +14,7 @@ import { startMoto } from '../peers/aws/moto.ts'
 import { startDnsdist, startNamed } from '../peers/dns/named.ts'
 import { lendPort } from '../peers/kubernetes/pod.ts'
 import { openCluster } from '../support/cluster.ts'
-import { blocks, readDocument } from '../support/documents.ts'
+import { localRegistry, readDocument } from '../support/documents.ts'
 import { nodesIn, untilFullMesh } from '../support/full-mesh.ts'
 import { missingNamespaces } from '../support/namespaces.ts'
 import { linesBelow } from '../support/printed-steps.ts'
@@ -32,7 +32,7 @@ const HOSTS = [4, 5, 6]
 const ADDRESSES = HOSTS.map((host) => `10.77.0.${host}`)
 const NODES = ADDRESSES.map((address) => `shop@${address}`)
 const NEEDS_ACCOUNT = /^npx (cdk|wrangler) /
-const [LOCAL_CONFIG] = blocks(await readDocument('docs/guides/quickstart.md'), 'yaml')
+const LOCAL_CONFIG = await localRegistry()
 
 const bin = dirname(process.execPath)
 const installed = await installPackage(bin)
@@ -175,7 +175,7 @@ describe('six commands and the printed lines connect three Elixir releases throu
     await deployToLambda(t, { source: 'cloudmap: { namespace: prod, service: shop }' }, registerInstances)
   })
 
-  itInFullRun('on Lambda, with the registry of the quickstart', async (t) => {
+  itInFullRun('on Lambda, with the registry of a local trial', async (t) => {
     await deployToLambda(t, { config: LOCAL_CONFIG }, (endpoint) => createTable(endpoint, 'leases'))
   })
 
@@ -187,7 +187,7 @@ describe('six commands and the printed lines connect three Elixir releases throu
     await deployToWorkers(t, { source: `dns: { query: shop.test, server: "${dnsdist.url}" }` })
   })
 
-  itInFullRun('on Workers, with the registry of the quickstart', async (t) => {
+  itInFullRun('on Workers, with the registry of a local trial', async (t) => {
     await deployToWorkers(t, { config: LOCAL_CONFIG })
   })
 })

@@ -94,9 +94,9 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
     })
 
     for (const manager of [NPM_11, NPM_12]) {
-      const name = `with the README's commands, on ${manager.name} with ignore-scripts`
+      const name = `with the quickstart's commands, on ${manager.name} with ignore-scripts`
       itInFullRun(name, { skip: missingManagers() }, async (t) => {
-        const steps = blocks(await readDocument('README.md'), 'sh')
+        const steps = blocks(await readDocument('docs/guides/quickstart.md'), 'sh')
         const commands = steps.filter((block) => /npm pack|init worker/.test(block)).join('')
         const { directory, shell } = await createProject(t, manager)
         await shell(commands.replace(/git\+(<.*>|\S+)/, address).replaceAll(/^.*npx wrangler.*$/gm, ''))

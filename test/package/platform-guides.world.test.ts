@@ -1,4 +1,4 @@
-// One release is made with the README's steps, and started as each platform's guide says. Network namespaces stand in
+// One release is made with the quickstart's steps, and started as each platform's guide says. Network namespaces stand in
 // for hosts, pods and machines. first-deploy.world.test.ts has AWS.
 import assert from 'node:assert/strict'
 import { appendFile, readFile, writeFile } from 'node:fs/promises'
@@ -28,15 +28,15 @@ async function blockOf(guide: string, words: string, language = 'sh'): Promise<s
 }
 
 /** Takes steps 2 and 3, for Workers and Elixir. Each `deploy` serves the project's config with a new registry. */
-async function followReadme(t: TestContext) {
-  const readme = (await readDocument('README.md')).replaceAll('rollcall-serve', 'rollcall-worker')
+async function followQuickstart(t: TestContext) {
+  const quickstart = (await readDocument('docs/guides/quickstart.md')).replaceAll('rollcall-serve', 'rollcall-worker')
   const app = await createApp(t)
-  const [init] = /rollcall init worker.*/.exec(readme)
+  const [init] = /rollcall init worker.*/.exec(quickstart)
   const printed = await shell(`${installed.directory}/node_modules/.bin/${init}`, app)
-  await replaceIn(join(app, 'mix.exs'), /# \{:dep_from_hexpm.*/, /\{:rollcall, path.*?\}/.exec(readme)[0])
-  await replaceIn(join(app, 'lib/shop/application.ex'), /# \{Shop.Worker.*/, blocks(readme, 'elixir')[0])
+  await replaceIn(join(app, 'mix.exs'), /# \{:dep_from_hexpm.*/, /\{:rollcall, path.*?\}/.exec(quickstart)[0])
+  await replaceIn(join(app, 'lib/shop/application.ex'), /# \{Shop.Worker.*/, blocks(quickstart, 'elixir')[0])
   await appendFile(join(app, 'rel/env.sh.eex'), linesBelow(printed, 'In rel/env.sh.eex').join('\n'))
-  const [copyClient] = blocks(readme, 'dockerfile')[0].split('\n')
+  const [copyClient] = blocks(quickstart, 'dockerfile')[0].split('\n')
   await replaceIn(join(app, 'Dockerfile'), /^(?=RUN mix deps.get)/m, `${copyClient}\n`)
 
   const config = await readFile(join(app, 'rollcall-worker/rollcall.yaml'), 'utf8')
@@ -123,10 +123,10 @@ async function runOnFly(t: TestContext, { release, deploy }): Promise<void> {
   await assertListsPeer('fly', machines)
 }
 
-it("a release with the README's edits forms a cluster", {
+it("a release with the quickstart's edits forms a cluster", {
   skip: installed.missing || missingPrograms('elixir', 'openssl') || missingNamespaces(),
 }, async (t) => {
-  const app = await followReadme(t)
+  const app = await followQuickstart(t)
   await t.test('in containers, and stays one while its cookie changes', (t) => runInContainers(t, app))
   await t.test('on Fly.io, with only IPv6 and across builds', (t) => runOnFly(t, app))
   const skip = missingPrograms('kube-apiserver', 'kubectl')

@@ -72,6 +72,11 @@ export function sectionOf(text: string, title: string): string {
   return rest.split('\n## ')[0]
 }
 
+/** The manual's smallest config with a registry, as YAML. */
+export async function localRegistry(): Promise<string> {
+  return blocks(sectionOf(await readDocument('docs/guides/function.md'), 'The registry'), 'yaml')[0]
+}
+
 /** A YAML block as the program gets it. */
 export interface Example {
   readonly path: string

@@ -36,6 +36,8 @@ export const FULL_ONLY: readonly string[] = [
   'test/lab/runtimes/runtimes.world.test.ts',
   // The tarball with every package manager. The usual run installs it with npm and pnpm.
   'test/package/managers.world.test.ts',
+  // The list in RELEASING.md. The usual run deploys the same projects.
+  'test/package/first-deploy-check.world.test.ts',
   // Mutation tests of the input limits.
   'test/lab/mutants/bounds.world.test.ts',
   // Minutes of faults or load. Shorter tests in the usual run use the same programs.
@@ -56,7 +58,7 @@ export const GUARANTEES: readonly string[] = ['test/guarantees/*.world.test.ts']
 
 /** World tests that keep a core busy. Only two run at a time, so that they do not starve the tests with real nodes. */
 export const CPU_BOUND: readonly string[] = [
-  'test/package/{clone,commonjs,deployed,entries,everywhere,examples,first-deploy,git,managers,manual-types,old-projects,package,project-story,release}.world.test.ts',
+  'test/package/{clone,commonjs,deployed,entries,everywhere,examples,first-deploy,front-page,git,managers,manual-types,old-projects,package,project-story,release}.world.test.ts',
   'test/infra/aws.world.test.ts',
   'test/clients/erlang/checks.world.test.ts',
   'test/lab/fuzz/fuzz.world.test.ts',

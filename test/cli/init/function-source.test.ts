@@ -5,14 +5,14 @@ import { describe, it } from 'node:test'
 import { parse } from 'yaml'
 import { generateFunctionFiles } from '../../../cli/init/function.ts'
 import { PRIVATE_HOSTS } from '../../../core/config/registry-warnings.ts'
-import { blocks, readDocument } from '../../support/documents.ts'
+import { localRegistry } from '../../support/documents.ts'
 import { linesBelow } from '../../support/printed-steps.ts'
 import { directoryWith } from '../set-up.ts'
 import { ARCHIVE, init as initAgent, PHOENIX } from './projects.ts'
 
 const MIX = { 'mix.exs': 'def project, do: [app: :my_shop]' }
 const DNS = 'dns: { query: nodes.example.com }'
-const REGISTRY = { 'rollcall.yaml': blocks(await readDocument('docs/guides/quickstart.md'), 'yaml')[0] }
+const REGISTRY = { 'rollcall.yaml': await localRegistry() }
 
 async function init(t, project, { host = 'lambda', ...options } = {}) {
   const directory = await directoryWith(t, project)

@@ -10,10 +10,12 @@ const COMPOSE = { 'compose.yaml': 'services: { app: { image: shop } }' }
 const namedAfter = (host: string) =>
   `export RELEASE_DISTRIBUTION=name\nexport RELEASE_NODE="<%= @release.name %>@${host}"\n`
 
-test('the README and docs/guides/node-names.md have the lines that init prints', async (t) => {
-  const [readme, page] = await Promise.all(['README.md', 'docs/guides/node-names.md'].map(readDocument))
+test('the quickstart and docs/guides/node-names.md have the lines that init prints', async (t) => {
+  const [quickstart, page] = await Promise.all(
+    ['docs/guides/quickstart.md', 'docs/guides/node-names.md'].map(readDocument),
+  )
   const printed = namingScript(await workerNotes(t, PHOENIX))
-  assert.deepEqual([blocks(readme, 'eex')[0], blocks(page, 'eex')[0]], [printed, printed])
+  assert.deepEqual([blocks(quickstart, 'eex')[0], blocks(page, 'eex')[0]], [printed, printed])
   assert.equal(blocks(page, 'sh')[0].replace('shop', 'server'), namingScript(await workerNotes(t, REBAR)))
 })
 
