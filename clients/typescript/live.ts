@@ -32,6 +32,7 @@ type RequestHeaders = Record<string, string>
 const RESPONSE_MS = 2_000
 // While sockets fail, the renewals between two attempts double up to this.
 const MAX_SPACING = 8
+const UNSUPPORTED = 'this runtime has no WebSocket that can send headers (use Node.js 22 or later, Bun or Deno)'
 const REFUSED = 'a WebSocket does not work here (check that each proxy passes on the Upgrade header)'
 
 /** Creates the transport. It opens no socket before the first renewal. */
@@ -73,7 +74,7 @@ export function createLiveTransport({ id, onPush, onUnavailable, clock, signal }
     skips = Math.min(2 ** attempts++, MAX_SPACING) - 1
     const query = new URLSearchParams({ id, since: revision }).toString()
     const opened = tryToOpen(`${url.origin.replace('http', 'ws')}${url.pathname}/live?${query}`, headers)
-    if (opened === undefined) return onUnavailable('this runtime has no WebSocket that can send headers')
+    if (opened === undefined) return onUnavailable(UNSUPPORTED)
     let hasWorked = false
     socket = opened
     opened.addEventListener('message', ({ data }) => {

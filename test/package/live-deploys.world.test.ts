@@ -136,7 +136,7 @@ describe('four services and a gateway lose no request in two rolling deploys', {
     const { launch, deployTwice } = await openCluster(t, 'serve')
     const gateway = launch(NODE_20, 'gateway.mjs')
     await deployTwice(gateway)
-    assert.match(gateway.log, /^rollcall: .* instead of live, because this runtime has no WebSocket .*\n$/)
+    assert.match(gateway.log, /^rollcall: .* instead of live, because this runtime has no WebSocket .*Node\.js 22.*\n$/)
   })
 
   it("if the gateway's socket is half-open", async (t) => {
