@@ -35,13 +35,13 @@ it('the quickstart connects three JavaScript services and three Elixir nodes', {
     return terminals.at(-1)
   }
 
-  const setUp = blockWith('init serve').replace(/^npm start.*/m, '')
+  const [setUp, serve] = blockWith('init serve').split(/^(?=npm start)/m)
   const printed = await shell(`npm init --yes\n${setUp}`, app, [`dir=${dirname(installed.tarball)}`])
   const file = join(app, 'rollcall-serve/rollcall.yaml')
   const config = parse(await readFile(file, 'utf8'))
   config.topologies.services = structuredClone(config.topologies.web)
   await writeFile(file, stringify(config))
-  await type(`cd rollcall-serve && npm start -- --host 127.0.0.1 --port ${port}`).says(/listens on/)
+  await type(`cd rollcall-serve && ${serve.replace(/ *#.*\n/, '')} --port ${port}`).says(/listens on/)
 
   await shell(blockWith('cp rollcall-serve'), app)
   await writeFile(join(app, 'service.mjs'), blocks(page, 'js')[0].replace("'web'", "'services'"))
