@@ -1,5 +1,5 @@
-// Runs steps 1 and 2 of the first-deploy check in RELEASING.md. workerd, and Lambda's runtime client with moto, stand in
-// for the accounts.
+// Runs steps 1 and 2 of the first-deploy check in RELEASING.md. workerd, and Lambda's runtime client with moto, stand
+// in for the accounts.
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { createDirectory } from '../support/directory.ts'

@@ -1,5 +1,5 @@
-// One release is made with the quickstart's steps, and started as each platform's guide says. Network namespaces stand in
-// for hosts, pods and machines. first-deploy.world.test.ts has AWS.
+// One release is made with the quickstart's steps, and started as each platform's guide says. Network namespaces stand
+// in for hosts, pods and machines. first-deploy.world.test.ts has AWS.
 import assert from 'node:assert/strict'
 import { appendFile, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'

@@ -1,6 +1,6 @@
 // npm run screenshot [-- FILE]
-// Takes the quickstart's picture: the status page of a real discovery function with five Erlang nodes, one of which has a
-// wrong cookie. The cluster is the demo's, so it has its own epmd and listens on loopback only.
+// Takes the quickstart's picture: the status page of a real discovery function with five Erlang nodes, one of which has
+// a wrong cookie. The cluster is the demo's, so it has its own epmd and listens on loopback only.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
