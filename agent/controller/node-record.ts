@@ -113,6 +113,7 @@ export type Link =
     }
   | {
       readonly phase: 'open'
+      readonly since: number
       /** What the node has reported over this connection, and the calls that it carries. */
       readonly handle: NodeHandle
       /** The node's address when it was dialled. */
@@ -143,6 +144,8 @@ export interface NodeProgress {
   readonly sync?: SyncProgress | undefined
   /** Whether it has dropped out of the mesh since its last sync. */
   readonly hasDropped?: boolean | undefined
+  /** The hidden connection over which its last sync has succeeded. */
+  readonly syncedOver?: NodeHandle | undefined
   readonly boot?: BootProgress | undefined
   /** Whether this incarnation was reported as connected to a peer. That precedes `joinedAt` by a `global:sync`. */
   readonly hadPeer?: boolean

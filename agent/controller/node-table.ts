@@ -201,7 +201,7 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
     }),
 
     noteConnected: writer((record, handle: NodeHandle) => {
-      record.link = { phase: 'open', handle, address: record.address }
+      record.link = { phase: 'open', since: clock.now(), handle, address: record.address }
       Object.assign(record, { linkCount: handle.links.size, failure: undefined, hasResponded: true })
       Object.assign(record, { heardAt: clock.now(), missedBeats: 0, missedRelays: undefined })
       readFlags(record, handle)

@@ -18,6 +18,7 @@ import {
   readLinks,
 } from '../../distributions/erlang/link-types.ts'
 import { readReason } from '../../distributions/erlang/drop-log.ts'
+import { SYNC_FUN } from '../../distributions/erlang/global-sync.ts'
 import { AGENT_PROCESS } from '../../distributions/erlang/leave-notices.ts'
 import { PREFLIGHT_FUN, RULES_FUN } from '../../distributions/erlang/preflight.ts'
 import { onShutdown } from '../../distributions/erlang/shutdown.ts'
@@ -64,10 +65,11 @@ const SYNC_GLOBAL = `fun(Target, Creation, Members, Required) ->
       end
     end,
     HasGlobal = Call(application, get_env, [kernel, connect_all, true], infinity),
+    SyncOnce = ${SYNC_FUN},
     Sync = fun Sync(Before) ->
       Wanted = [Connection || {Node, _} = Connection <- Before, lists:member(Node, Members)],
       Names = [Node || {Node, _} <- Wanted],
-      HasGlobal andalso Call(global, sync, [Names], infinity),
+      HasGlobal andalso SyncOnce(Target, Names),
       After = Connections(),
       case Wanted -- After of [] -> Names; _ -> Sync(After) end
     end,

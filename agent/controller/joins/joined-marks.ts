@@ -7,7 +7,8 @@
 // - A node without peers gets the term only after it has probed each listed node that the controller has never seen.
 //   The controller may be the only one that is cut off.
 //
-// A node that has dropped out of the mesh keeps its term, but syncs again when it is back, so that a hang is reported.
+// A node keeps its term, but syncs again so that a hang is reported: when it is back in the mesh after a drop, and once
+// for each hidden connection, because the controller has missed whatever happened without one.
 import { listNames } from '../../../core/common/excerpt.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import { describeUnsynced, SYNC_OVERDUE_MS } from '../../../core/health/unsynced.ts'
@@ -27,6 +28,8 @@ export type JoinedMarks = ReturnType<typeof createJoinedMarks>
 const PROBE_MS = 2_000
 // A driver has 5 s to close.
 const FINISH_MS = 4_000
+// A cron job has usually ended by then, and leaves no waiting process in a node.
+const RECHECK_DELAY_MS = 5_000
 
 /** Creates the marks of one controller. `onChange` is called when a sync needs a new report or a new attempt. */
 export function createJoinedMarks(context: ClusterContext, { log, onChange }: { log: Log; onChange: () => void }) {
@@ -79,20 +82,33 @@ export function createJoinedMarks(context: ClusterContext, { log, onChange }: { 
     onChange()
   }
 
+  /** The peers that a node can sync with. */
+  function peersWithGlobal({ node }: NodeRecord, handle: NodeHandle): NodeRecord[] {
+    const visible = connectedPeers(node, table.groupOf(node)).filter((peer) => handle.links.get(peer) === 'visible')
+    return visible.flatMap((peer) => records.get(peer) ?? []).filter(hasGlobal)
+  }
+
   /** Resolves with false if a peer was lost during the sync. It may be back by now, without having synced. */
-  async function syncGlobal(record: NodeRecord, handle: NodeHandle): Promise<boolean> {
-    const peers = connectedPeers(record.node, table.groupOf(record.node))
-    const visible = peers.filter((peer) => handle.links.get(peer) === 'visible')
-    const members = visible.flatMap((peer) => records.get(peer) ?? []).filter(hasGlobal)
+  async function syncWith(record: NodeRecord, peers: readonly NodeRecord[], until: AbortSignal): Promise<boolean> {
+    const handle = handleOf(record)
+    if (handle === undefined) return false
+    const caller = { name: record.node, creation: handle.creation }
+    const members = peers.map(({ node }) => node)
+    const synced = await handle.syncGlobal({ caller, members, required: [] }, until)
+    return members.every((node) => synced.has(node))
+  }
+
+  /** Syncs a node with `members`, and reports it if that hangs. With `isMutual`, each of them also syncs with it. */
+  async function syncGlobal(record: NodeRecord, members: readonly NodeRecord[], isMutual = false): Promise<boolean> {
     if (members.length === 0) return true
     const ended = new AbortController()
     table.update(record, { sync: { members, isOverdue: false, cancel: () => ended.abort() } })
     void clock.sleep(SYNC_OVERDUE_MS, ended.signal).then(() => ended.signal.aborted || reportOverdue(record))
-    const caller = { name: record.node, creation: handle.creation }
     try {
-      const names = members.map(({ node }) => node)
-      const synced = await handle.syncGlobal({ caller, members: names, required: [] }, ended.signal)
-      return names.every((node) => synced.has(node))
+      const isSynced = await syncWith(record, members, ended.signal)
+      // A member whose hidden connection ends syncs over its next one.
+      if (isMutual) await Promise.allSettled(members.map((member) => syncWith(member, [record], ended.signal)))
+      return isSynced && !ended.signal.aborted
     } finally {
       if (record.sync?.isOverdue || ended.signal.aborted) onChange()
       ended.abort()
@@ -106,15 +122,27 @@ export function createJoinedMarks(context: ClusterContext, { log, onChange }: { 
     if (!hasRunningPeer(node, table.groupOf(node))) await findPeers(node)
     if (handle === undefined) return
     // The next round tries again.
-    if (!(await syncGlobal(record, handle))) return onChange()
+    if (!(await syncGlobal(record, peersWithGlobal(record, handle)))) return onChange()
+    table.update(record, { syncedOver: handle })
     if (handleOf(record) === handle && isDue(record)) await mark(record)
   }
 
-  async function syncAfterDrop(record: NodeRecord): Promise<void> {
+  function needsRecheck({ node, link, joinedAt, hasDropped, syncedOver }: NodeRecord): boolean {
+    if (link.phase !== 'open' || joinedAt === undefined) return false
+    const isUnchecked = syncedOver !== link.handle && Math.abs(clock.now() - link.since) >= RECHECK_DELAY_MS
+    return (hasDropped || isUnchecked) && isJoined(node, facts())
+  }
+
+  /** After a drop, either end of a connection can be the one that has not synced. */
+  async function recheck(record: NodeRecord): Promise<void> {
     const handle = handleOf(record)
     if (handle === undefined) return
-    table.update(record, { hasDropped: false })
-    await syncGlobal(record, handle)
+    const { hasDropped } = record
+    table.update(record, { hasDropped: false, syncedOver: undefined })
+    // A peer that is still joining has a sync of its own, which reports the right node.
+    const peers = peersWithGlobal(record, handle)
+    const members = peers.filter(({ node, joinedAt }) => joinedAt !== undefined || !views.has(node))
+    if (await syncGlobal(record, members, hasDropped)) table.update(record, { syncedOver: handle })
   }
 
   return {
@@ -125,10 +153,10 @@ export function createJoinedMarks(context: ClusterContext, { log, onChange }: { 
     markIfJoined(record: NodeRecord): void {
       // A sync with a peer that has turned out to be a JavaScript node would never end.
       if (record.sync?.members.every(hasGlobal) === false) record.sync.cancel()
-      const isBack = record.hasDropped && record.joinedAt !== undefined && isJoined(record.node, facts())
-      if (record.marking !== undefined || !(isBack || isDue(record))) return
+      const isRecheck = needsRecheck(record)
+      if (record.marking !== undefined || !(isRecheck || isDue(record))) return
       const end = () => table.update(record, { marking: undefined })
-      const work = isBack ? syncAfterDrop(record) : markAfterCheck(record)
+      const work = isRecheck ? recheck(record) : markAfterCheck(record)
       table.update(record, { marking: work.then(end, end) })
     },
 

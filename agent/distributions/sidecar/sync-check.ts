@@ -8,6 +8,7 @@ import { describeUnsynced, SYNC_OVERDUE_MS } from '../../../core/health/unsynced
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
+import { SYNC_FUN } from '../erlang/global-sync.ts'
 
 /** The check of one sidecar. */
 export interface SyncCheck {
@@ -38,7 +39,8 @@ export const SYNC = `
   Peers = [Node || application:get_env(kernel, connect_all, true), Node <- Connected(Members)],
   Replies = erpc:multicall(Peers, application, get_env, [kernel, connect_all, true], 2000),
   WithGlobal = Connected([Node || {Node, {ok, true}} <- lists:zip(Peers, Replies)]),
-  WithGlobal =:= [] orelse global:sync(WithGlobal)`
+  Sync = ${SYNC_FUN},
+  WithGlobal =:= [] orelse Sync(node(), WithGlobal)`
 
 /** Creates the check. It ends with `signal`. */
 export function createSyncCheck({ members, clock, log, signal }: SyncCheckOptions): SyncCheck {

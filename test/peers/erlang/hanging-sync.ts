@@ -40,3 +40,27 @@ export async function provokeStaleLock(node: Peer, peer: Peer): Promise<void> {
     (fun Wait() -> nodes() =:= [] orelse Wait() end)(),
     sys:resume(global_name_server)`)
 }
+
+/**
+ * Sends `global` the messages with which third nodes end a sync that `HOLD_LOCK` blocks, but omits one, as a reconnect
+ * can. Both nodes then count as synced, and only `informed` knows the other.
+ */
+export async function endSyncOneSided(informed: Peer, uninformed: Peer): Promise<void> {
+  for (const [node, peer] of [
+    [informed, uninformed],
+    [uninformed, informed],
+  ]) {
+    const hasBegun = `{dictionary, Entries} = process_info(whereis(global_name_server), dictionary),
+      lists:keymember({sync_tag_his, '${peer.node}'}, 1, Entries)`
+    await until('the sync to begin', async () => (await node.evaluate(hasBegun)) === 'true')
+  }
+  await informed.evaluate(`gen_server:cast(global_name_server, {in_sync, '${uninformed.node}', true})`)
+  await introduce(informed, uninformed)
+  await uninformed.evaluate('global:sync()')
+}
+
+/** Tells a node's `global` of a peer, as a third node does that has synced with that peer. */
+export async function introduce(node: Peer, peer: Peer): Promise<void> {
+  await node.evaluate(`Version = gen_server:call(global_name_server, get_protocol_version),
+    gen_server:cast(global_name_server, {new_nodes, node(), [], [], [{'${peer.node}', Version}], []})`)
+}
