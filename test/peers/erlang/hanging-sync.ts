@@ -12,6 +12,9 @@ export const HOLD_LOCK = `Caller = self(),
 // The processes that wait in `global:sync()` each have one of these.
 export const SYNCERS = `[Pid || Pid <- processes(),
   process_info(Pid, current_function) =:= {current_function, {global, sync_loop, 2}}]`
+// An agent's sync pauses in one of these while `global` does not know a peer.
+export const POLLERS = `[Pid || Pid <- processes(),
+  process_info(Pid, current_function) =:= {current_function, {timer, sleep, 1}}]`
 
 /** Ends the node's sync by a disconnect, and lets it return only when the peer is connected again. */
 export function reconnectDuringSync(peer: string): string {

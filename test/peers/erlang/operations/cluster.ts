@@ -1,6 +1,7 @@
 import type { TestContext } from 'node:test'
 import { missingPrograms } from '../../../support/programs.ts'
 import { defaultRelease } from '../../../support/otp.ts'
+import { until } from '../../../support/until.ts'
 import { type Controller, type ControllerOptions, openControlledMesh } from '../controller/controller-mesh.ts'
 import type { Peer } from '../erlang.ts'
 
@@ -34,4 +35,14 @@ export async function urlOf(agent: Controller): Promise<string> {
 export async function findings(agent: Controller, code: string): Promise<string[]> {
   const { checks } = JSON.parse((await agent.run('doctor', '--json')).stdout)
   return checks.filter((check) => check.code === code).map(({ message }) => message)
+}
+
+/** Waits for the findings with this code. The status has them from the agent's next round, so later than the log. */
+export async function untilFinding(agent: Controller, code: string): Promise<string> {
+  let messages: string[] = []
+  await until(`doctor to report ${code}`, async () => {
+    messages = await findings(agent, code)
+    return messages.length > 0
+  })
+  return messages.join()
 }

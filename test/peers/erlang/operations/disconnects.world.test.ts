@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { test, type TestContext } from 'node:test'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
 import { until } from '../../../support/until.ts'
-import { HOLD_LOCK, reconnectDuringSync, SYNCERS } from '../hanging-sync.ts'
-import { findings, sidecarOf, skip, startNodes, urlOf } from './cluster.ts'
+import type { Peer } from '../erlang.ts'
+import { HOLD_LOCK, introduce, POLLERS, reconnectDuringSync, SYNCERS } from '../hanging-sync.ts'
+import { findings, sidecarOf, skip, startNodes, untilFinding, urlOf } from './cluster.ts'
 
 const agent = { listen: '127.0.0.1:0' }
 const IS_JOINED = 'persistent_term:get(rollcall_joined, false)'
@@ -67,7 +68,8 @@ test('a JavaScript node reports the reason in the words of OTP', { skip }, async
   assert.equal((await member.emits('nodedown')).reason, 'connection_closed')
 })
 
-test('a node is not joined while its global:sync hangs, and is once that ends', { skip }, async (t) => {
+/** Lists a new node while a member blocks every sync. */
+async function startBlockedJoin(t: TestContext) {
   const { mesh, nodes, names } = await startNodes(t, 2)
   const [member, newcomer] = nodes
   await mesh.list([member.node])
@@ -75,21 +77,37 @@ test('a node is not joined while its global:sync hangs, and is once that ends', 
   await until('the first node to join', async () => (await member.evaluate(IS_JOINED)) === 'true')
   await member.evaluate(HOLD_LOCK)
   await mesh.list(names)
+  return { controller, member, newcomer }
+}
 
+/** Asserts that the node does not join, but waits in one of these processes. */
+async function assertWaitsIn(node: Peer, processes: string): Promise<void> {
+  const isDecided = `${processes} =/= [] orelse ${IS_JOINED}`
+  await until('the node to wait or join', async () => (await node.evaluate(isDecided)) === 'true')
+  assert.equal(await node.evaluate(IS_JOINED), 'false')
+}
+
+test('a node is not joined while its global:sync hangs, and is once that ends', { skip }, async (t) => {
+  const { controller, member, newcomer } = await startBlockedJoin(t)
   await controller.emits(undefined, ({ code, msg }) => code === 'not_joined' && msg.includes('global:sync'))
   assert.equal(await newcomer.evaluate(`{length(nodes()), ${IS_JOINED}}`), '{1,false}')
-  assert.match((await findings(controller, 'not_joined')).join(), /global:sync has not ended: n2@/)
+  assert.match(await untilFinding(controller, 'not_joined'), /global:sync has not ended: n2@/)
 
   await newcomer.evaluate(reconnectDuringSync(member.node))
-  await until(
-    'the next sync',
-    async () => (await newcomer.evaluate(`${SYNCERS} =/= [] orelse ${IS_JOINED}`)) === 'true',
-  )
-  assert.equal(await newcomer.evaluate(IS_JOINED), 'false')
+  await assertWaitsIn(newcomer, POLLERS)
 
   await member.evaluate('exit(whereis(lock_holder), kill)')
   await until('the new node to join', async () => (await newcomer.evaluate(IS_JOINED)) === 'true')
   await until('the warning to end', async () => !(await controller.run('status')).stdout.includes('global:sync'))
+})
+
+test('a node syncs again with a peer that has reconnected, even if global knows it', { skip }, async (t) => {
+  const { member, newcomer } = await startBlockedJoin(t)
+  await assertWaitsIn(newcomer, SYNCERS)
+  await newcomer.evaluate(reconnectDuringSync(member.node))
+  await assertWaitsIn(newcomer, POLLERS)
+  await introduce(newcomer, member)
+  await assertWaitsIn(newcomer, SYNCERS)
 })
 
 test('a sidecar warns while global:sync hangs, and its function names the node', { skip }, async (t) => {

@@ -5,7 +5,7 @@ import { until } from '../../../support/until.ts'
 import type { Controller } from '../controller/controller-mesh.ts'
 import type { Peer } from '../erlang.ts'
 import { endSyncOneSided, HOLD_LOCK, introduce } from '../hanging-sync.ts'
-import { findings, sidecarOf, skip, startNodes } from './cluster.ts'
+import { sidecarOf, skip, startNodes, untilFinding } from './cluster.ts'
 
 const IS_JOINED = 'persistent_term:get(rollcall_joined, false)'
 
@@ -30,7 +30,7 @@ async function connectOneSided(informed: Peer, uninformed: Peer, dialler = infor
 
 async function assertReportedUntilRepair(agent: Controller, informed: Peer, uninformed: Peer): Promise<void> {
   await agent.emits(undefined, ({ code }) => code === 'not_joined')
-  assert.match((await findings(agent, 'not_joined')).join(), /global:sync has not ended: n\d@[\d.]+\. /)
+  assert.match(await untilFinding(agent, 'not_joined'), /global:sync has not ended: n\d@[\d.]+\. /)
   await introduce(uninformed, informed)
   await until('the warning to end', async () => !(await agent.run('status')).stdout.includes('global:sync'))
   assert.equal(await nameReaches(uninformed, informed), true)
