@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { commandLines } from '../released/surface/commands.ts'
+import { commandLines } from './command-lines.ts'
 import { readDocument } from '../support/documents.ts'
 
 test('docs/reference/cli.md has a row for every command, and for every flag with its command', async () => {

@@ -87,7 +87,6 @@ export const START_FIRST: readonly string[] = [
   'test/units/*.test.ts',
   'test/{demo/end-to-end,beam/member}.test.ts',
   'test/clients/erlang/eunit.slow.test.ts',
-  'test/released/released.test.ts',
   'test/lab/sim/{failures,many}.world.test.ts',
   'test/package/{client-deploy,guides,javascript,live-deploys}.world.test.ts',
   'test/peers/erlang/cli/{cron,verdicts}.world.test.ts',

@@ -1,6 +1,6 @@
 import { mock } from 'node:test'
 import { Command } from 'commander'
-import { main } from '../../../cli/program.ts'
+import { main } from '../../cli/program.ts'
 
 /** Writes the command line as lines: each command with its arguments, and each flag with its default. */
 export async function commandLines(): Promise<string[]> {

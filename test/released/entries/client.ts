@@ -1,1 +1,0 @@
-export * from '../../../clients/typescript/index.ts'

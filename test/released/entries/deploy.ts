@@ -1,1 +1,0 @@
-export * from '../../../cli/deploy/index.ts'

@@ -1,1 +1,0 @@
-export * from '../../../../functions/lambda-host.ts'

@@ -1,1 +1,0 @@
-export * from '../../../clients/typescript/with-core.ts'

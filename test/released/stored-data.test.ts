@@ -1,0 +1,76 @@
+// Each directory beside this file has what a release stored, written by that release's own code. All of it must open
+// whole. If a test here fails, keep reading the format or migrate it: never edit the data.
+import assert from 'node:assert/strict'
+import { existsSync, globSync, readFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { test } from 'node:test'
+import { createLog } from '../../agent/run/log.ts'
+import { readStateFile } from '../../agent/run/state-file.ts'
+import { parseState } from '../../core/plan/state-schema.ts'
+import { openObjectState } from '../../functions/stores/object-state.ts'
+import { missingPrograms } from '../support/programs.ts'
+import { createMemoryLog } from '../support/scripted.ts'
+import { openStored, restoreTable } from './stores.ts'
+
+// When the recorded registries were last asked.
+const STORED_AT = Date.UTC(2026, 0, 1, 0, 0, 5)
+// What the release read from its stores. These files hold the expected results.
+const EXPECTED = ['members.json', 'leases.json', 'reports.json']
+// Stored states hold these names, which no node can have. Reading a state drops them.
+const INVALID_NAMES = new Set(['app@0.0.0.0', 'app@224.0.0.1', 'nonode@nohost'])
+
+const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'))
+
+for (const name of globSync('*/data*/*', { cwd: import.meta.dirname }).toSorted()) {
+  const file = basename(name)
+  if (EXPECTED.includes(file)) continue
+  const skip = file === 'postgres.sql' && missingPrograms('postgres')
+  test(`${name} opens whole`, { skip }, (t) => checkOf(file)(join(import.meta.dirname, name), t))
+}
+
+function checkOf(file) {
+  if (file in openStored) return assertRegistry
+  if (file === 'durable-object-saved.json') return assertSavedRows
+  if (file === 'paused-state.json') return assertPausedState
+  if (file.endsWith('state.json')) return assertState
+  return assert.fail(`No test reads a file named ${file}.`)
+}
+
+async function assertRegistry(path, t) {
+  const beside = (file) => join(dirname(path), file)
+  const registry = await openStored[basename(path)](path, t)
+  const { members } = await registry.look(STORED_AT)
+  assert.deepEqual(members, readJson(beside('members.json')))
+  if (existsSync(beside('leases.json'))) assert.deepEqual(await registry.leases(), readJson(beside('leases.json')))
+  if (!existsSync(beside('reports.json'))) return
+  const reports = readJson(beside('reports.json'))
+  for (const { node } of members) assert.deepEqual(await registry.reportOf(node), reports[node])
+}
+
+async function assertSavedRows(path, t) {
+  t.mock.method(Date, 'now', () => STORED_AT)
+  const storage = await restoreTable(path, 'saved')
+  const readRows = () => storage.sql.exec('SELECT key, value FROM saved').toArray()
+  const rows = readRows().map(({ key, value }) => ({ key, ...JSON.parse(String(value)) }))
+  const log = createMemoryLog()
+  const saved = openObjectState(storage, log)
+  for (const { key, value } of rows) assert.deepEqual(saved.get(key), value)
+
+  saved.set('new', 1, 1_000)
+  assert.equal(openObjectState(storage, log).get('new'), 1)
+  assert.equal(readRows().length, rows.length + 1)
+  assert.deepEqual(log.lines, [])
+}
+
+async function assertPausedState(path) {
+  const { saved, isPaused } = await readStateFile(path, createLog('silent'))
+  assert.deepEqual({ ...saved, paused: isPaused }, readJson(path))
+}
+
+function assertState(path) {
+  const withValidNames = JSON.parse(readFileSync(path, 'utf8'), (key, value) => {
+    if (INVALID_NAMES.has(key)) return undefined
+    return Array.isArray(value) ? value.filter((each) => !INVALID_NAMES.has(each)) : value
+  })
+  assert.deepEqual(parseState(readJson(path)), withValidNames)
+}
