@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { request } from 'node:http'
-import { dirname, join as joinPath } from 'node:path'
+import { join as joinPath } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { describe, it } from 'node:test'
 import { WebSocket } from 'ws'
@@ -14,15 +14,13 @@ import { configOf, HOSTS, startHost, TOKEN } from '../lab/bench/registry-hosts.t
 import { createDirectory } from '../support/directory.ts'
 import { freePort } from '../support/free-ports.ts'
 import { createManualClock } from '../support/manual-clock.ts'
-import { COMMITS, missingCommit, unpackReleased } from '../support/released-source.ts'
+import { missingCommit, unpackReleased } from '../support/released-source.ts'
 import { createMemoryLog } from '../support/scripted.ts'
 import { authFor } from '../support/serve-process.ts'
 import { soon, until } from '../support/until.ts'
 
 const HEADERS = { Authorization: `Bearer ${TOKEN}`, Prefer: 'return=representation' }
 const MEMBERS = '/v1/topologies/web/members'
-const NEEDS_0_6 = { skip: missingCommit(COMMITS['0.6.0']) }
-const releasedSource = async (t) => joinPath(dirname(await unpackReleased(t, COMMITS['0.6.0'])), '..')
 
 async function openHost(t, kind, options = {}) {
   const directory = await createDirectory(t)
@@ -86,24 +84,17 @@ for (const kind of HOSTS) {
       assert.deepEqual(first.log.lines, [])
     })
 
-    it('work beside those of 0.6.0, and through an upgrade and a rollback', NEEDS_0_6, async (t) => {
-      const source = await releasedSource(t)
-      const { join: joinWith } = await import(joinPath(source, 'clients/typescript/index.ts'))
-      const { start, restart } = await openHost(t, kind, { source })
-      const [old, live] = [await start(1, { joinWith }), await start(2)]
-      for (const [port, next] of [
-        [3, {}],
-        [4, { source }],
-      ]) {
-        await restart(next)
-        const newcomer = await start(port)
-        for (const service of [old, live]) await service.renew()
-        await Promise.all([old.sees(2, port), live.sees(1, port)])
-        await newcomer.cluster.leave()
-        if (next.source) await live.renew()
-        await live.sees(1)
-      }
-      assert.match(live.log.lines.map(({ message }) => message).join('\n'), /^.* offers no WebSocket$/)
+    it('of the last release work through an upgrade of the function', { skip: missingCommit() }, async (t) => {
+      const { root } = await unpackReleased(t)
+      const { join: joinWith } = await import(joinPath(root, 'clients/typescript/index.ts'))
+      const { start, restart } = await openHost(t, kind, { source: root })
+      const released = await start(1, { joinWith })
+      await restart()
+      const newcomer = await start(2)
+      await released.renew()
+      await Promise.all([released.sees(2), newcomer.sees(1)])
+      await newcomer.cluster.leave()
+      await released.sees()
     })
 
     it('renew over a socket without compression, which is closed if they do not read the response', async (t) => {

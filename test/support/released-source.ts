@@ -1,7 +1,8 @@
-// The source of a released commit, for tests of old and new programs side by side.
+// The source of the last release, taken from git, for the tests of an upgrade.
+//
+// It runs beside today's node_modules, so a package that the release imports must stay installed until the next one.
 import { execFileSync, spawnSync } from 'node:child_process'
-import { rmSync } from 'node:fs'
-import { symlink } from 'node:fs/promises'
+import { rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { temporaryDirectory } from './cli-process.ts'
@@ -9,11 +10,20 @@ import { missingPrograms } from './programs.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 
-/** The commit of each release whose client or projects are tested. */
-export const COMMITS = { '0.3.0': '9a30122', '0.4.0': '220421c', '0.5.0': '98eb05f', '0.6.0': 'f39a433' }
+/** The release from which users upgrade to today's code. */
+export const LAST_RELEASE = { version: '0.7.0', commit: '570c99d8' }
 
-/** Whether to skip a test that needs this commit, as {@link missingPrograms}. */
-export function missingCommit(commit: string): string | false {
+/** The last release, unpacked and ready to run. */
+export interface ReleasedSource {
+  /** The root of its source tree. */
+  readonly root: string
+  /** The file of its `rollcall` command. */
+  readonly cli: string
+}
+
+/** Whether to skip a test that needs the last release, as {@link missingPrograms}. A shallow clone lacks its commit. */
+export function missingCommit(): string | false {
+  const { commit } = LAST_RELEASE
   const missing = missingPrograms('git', 'tar')
   if (missing || spawnSync('git', ['cat-file', '-e', commit], { cwd: ROOT }).status === 0) return missing
   const line = `needs the commit ${commit}: run git fetch --unshallow`
@@ -21,20 +31,24 @@ export function missingCommit(commit: string): string | false {
   return line
 }
 
-/** Unpacks a commit, or the directory `COMMIT:PATH`. `paths` are git pathspecs that select a part of it. */
-export function unpackTree(tree: string, directory: string, paths: readonly string[] = []): void {
+/** Unpacks the files of the last release that the git pathspecs `paths` select. They keep their paths. */
+export function unpackTree(directory: string, paths: readonly string[]): void {
   const archive = join(directory, 'released.tar')
-  execFileSync('git', ['archive', '--output', archive, tree, '--', ...paths], { cwd: ROOT })
+  execFileSync('git', ['archive', '--output', archive, LAST_RELEASE.commit, '--', ...paths], { cwd: ROOT })
   execFileSync('tar', ['-xf', archive], { cwd: directory })
   rmSync(archive)
 }
 
-/** Unpacks the released source beside today's packages, and returns its entry. */
-export async function unpackReleased(t: TestContext, commit: string): Promise<string> {
+/** Unpacks the last release without its tests and docs, and links today's packages to it. */
+export function unpackSource(directory: string): ReleasedSource {
+  unpackTree(directory, ['.', ':!test', ':!docs'])
+  symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'))
+  return { root: directory, cli: join(directory, 'cli/main.ts') }
+}
+
+/** As {@link unpackSource}, in a directory that is removed when the test ends. */
+export async function unpackReleased(t: TestContext): Promise<ReleasedSource> {
   const directory = await temporaryDirectory()
   t.after(() => directory.remove())
-  const { path } = directory
-  unpackTree(commit, path, ['.', ':!test', ':!docs'])
-  await symlink(join(ROOT, 'node_modules'), join(path, 'node_modules'))
-  return join(path, 'cli/main.ts')
+  return unpackSource(directory.path)
 }

@@ -1,14 +1,14 @@
-// The requests of real registered nodes in a crash loop and in a rolling deploy, against those of the client of 0.5.0.
+// The requests of real registered nodes in a crash loop and in a rolling deploy, against those of the released client.
 import { once } from 'node:events'
 import { createServer, request } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Peer, startErl } from '../../peers/erlang/erlang.ts'
 import { untilFullMesh } from '../../support/full-mesh.ts'
+import { LAST_RELEASE } from '../../support/released-source.ts'
 import { buildClients, missingBuild, missingClients, type Place, REGISTRY, withServe } from './client-lab.ts'
 import { clientStart, withNodes } from './erlang-nodes.ts'
 import type { Figure, Skipped } from './figure.ts'
 
-const RELEASED = '0.5.0'
 const MINUTE_MS = 60_000
 const DAY_MS = 86_400_000
 // A new registry is partial for 30 s, and the nodes learn of the end with their next renewal.
@@ -28,9 +28,9 @@ interface Meter {
 }
 
 export async function clientDeployFigures(place: Place): Promise<(Figure | Skipped)[]> {
-  const missing = missingClients(RELEASED) || missingBuild(place)
+  const missing = missingClients() || missingBuild(place)
   if (missing !== false) return [{ name: 'requests in a deploy', skipped: missing }]
-  const { current, released } = await buildClients(place, RELEASED)
+  const { current, released } = await buildClients(place)
 
   function crashLoops(end: (peer: Peer) => Promise<unknown>): Promise<number[]> {
     return Promise.all([current, released].map((flags) => withMeter(place, (meter) => crashLoop(meter, flags, end))))
@@ -50,7 +50,14 @@ export async function clientDeployFigures(place: Place): Promise<(Figure | Skipp
 
 function figure(name: string, amounts: readonly number[], atMost: number): Figure {
   const [value, floor] = amounts.map((amount) => Number(amount.toPrecision(3)))
-  return { name, subject: String(value), floor: `${floor} (${RELEASED})`, value, unit: 'count', aim: { atMost } }
+  return {
+    name,
+    subject: String(value),
+    floor: `${floor} (${LAST_RELEASE.version})`,
+    value,
+    unit: 'count',
+    aim: { atMost },
+  }
 }
 
 /** Runs `work` beside `rollcall serve` and a proxy, at which each node has a path of its own. */

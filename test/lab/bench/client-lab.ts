@@ -2,14 +2,14 @@
 import { existsSync } from 'node:fs'
 import { mkdtemp, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { compile, missingClient, sourcesOf } from '../../peers/erlang/client/erlang-client.ts'
+import { compile, sourcesOf } from '../../peers/erlang/client/erlang-client.ts'
 import { createCluster, LOOPBACK } from '../../support/cluster.ts'
 import { defaultRelease } from '../../support/otp.ts'
 import { missingPrograms } from '../../support/programs.ts'
+import { missingCommit } from '../../support/released-source.ts'
 import { makeRelease } from './erlang-client.ts'
 
 export const CLI = 'dist/agent/cli.js'
-const RELEASED = '0.4.0'
 // All nodes share this machine, so a scheduler that busy-waits takes CPU time from the others.
 const SHARED_MACHINE = '+S 1 +sbwt none +sbwtdcpu none +sbwtdio none'.split(' ')
 
@@ -43,15 +43,12 @@ export async function withServe<Result>(
 }
 
 /** Whether to skip a benchmark that calls {@link buildClients}: `false`, or the reason. */
-export function missingClients(version = RELEASED): string | false {
-  return missingPrograms('erl') || missingClient(version)
+export function missingClients(): string | false {
+  return missingPrograms('erl') || missingCommit()
 }
 
 /** The flags with which `erl` boots a release that has the checkout's client, or the released one. */
-export async function buildClients(
-  { root, directory }: Place,
-  version = RELEASED,
-): Promise<{ current: string[]; released: string[] }> {
+export async function buildClients({ root, directory }: Place): Promise<{ current: string[]; released: string[] }> {
   async function build(sources: string): Promise<string[]> {
     const output = await mkdtemp(join(directory, 'client-'))
     const names = (await readdir(sources)).filter((name) => name.endsWith('.erl'))
@@ -60,6 +57,6 @@ export async function buildClients(
   }
   return {
     current: await build(join(root, 'clients/erlang/rollcall/src')),
-    released: await build(await sourcesOf(version)),
+    released: await build(await sourcesOf('released')),
   }
 }

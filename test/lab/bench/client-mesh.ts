@@ -4,13 +4,14 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { createClient } from '../../../clients/typescript/client.ts'
 import type { Peer } from '../../peers/erlang/erlang.ts'
 import { untilFullMesh } from '../../support/full-mesh.ts'
+import { LAST_RELEASE } from '../../support/released-source.ts'
 import { HANG_MS, soon, until } from '../../support/until.ts'
 import { buildClients, missingBuild, missingClients, type Place, REGISTRY, withServe } from './client-lab.ts'
 import { clientStart, untilConnected, withNodes } from './erlang-nodes.ts'
 import { type Figure, median, type Skipped, timeFigure } from './figure.ts'
 
 const SIZE = 30
-const NAME = `Erlang client against 0.4.0, ${SIZE} nodes`
+const NAME = `Erlang client against ${LAST_RELEASE.version}, ${SIZE} nodes`
 const ROUNDS = Number(process.env.ROUNDS ?? 3)
 // The longest backoff between two plans. After it, a client reacts to a change at once.
 const SETTLE_MS = 5_000

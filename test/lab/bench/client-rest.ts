@@ -3,12 +3,13 @@
 // is compared with that of nodes that poll DNS.
 import { setTimeout as delay } from 'node:timers/promises'
 import { untilFullMesh } from '../../support/full-mesh.ts'
+import { LAST_RELEASE } from '../../support/released-source.ts'
 import { buildClients, missingBuild, missingClients, type Place, REGISTRY, withServe } from './client-lab.ts'
 import { buildClientRelease, type Cluster, missingForReleases, withReleases } from './client-releases.ts'
 import { clientStart, NODES, withNodes } from './erlang-nodes.ts'
 import { type Figure, formatMs, type Skipped } from './figure.ts'
 
-const NAME = `Erlang client against 0.4.0, ${NODES} nodes at rest: requests in a minute`
+const NAME = `Erlang client against ${LAST_RELEASE.version}, ${NODES} nodes at rest: requests in a minute`
 // A new registry is partial for its first 30 s.
 const WARM_UP_MS = 37_000
 const MEASURED_MS = 60_000

@@ -1,10 +1,10 @@
-// A large cluster of JavaScript services on `serve` and on workerd, beside version 0.6.0 and etcd.
+// A large cluster of JavaScript services on `serve` and on workerd, beside the last release and etcd.
 import { execFile } from 'node:child_process'
-import { mkdtemp, symlink } from 'node:fs/promises'
+import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { missingPrograms } from '../../support/programs.ts'
-import { COMMITS, missingCommit, unpackTree } from '../../support/released-source.ts'
+import { LAST_RELEASE, missingCommit, unpackSource } from '../../support/released-source.ts'
 import { type Figure, formatMs, type Skipped } from './figure.ts'
 import { HOSTS } from './registry-hosts.ts'
 import { workersCost } from './usage-costs.ts'
@@ -18,11 +18,9 @@ const LONG_ROW_MINUTES = 9.5
 const MESSAGES_PER_REQUEST = 20
 
 export async function membersFigures({ root, directory }): Promise<(Figure | Skipped)[]> {
-  const missing = missingPrograms('unshare', 'ip') || missingCommit(COMMITS['0.6.0'])
+  const missing = missingPrograms('unshare', 'ip') || missingCommit()
   if (missing) return [{ name: 'members', skipped: missing }]
-  const released = await mkdtemp(join(directory, 'released-'))
-  unpackTree(COMMITS['0.6.0'], released, ['.', ':!test', ':!docs'])
-  await symlink(join(root, 'node_modules'), join(released, 'node_modules'))
+  const released = unpackSource(await mkdtemp(join(directory, 'released-')))
 
   async function run(name: string, options: object) {
     process.stderr.write(`  ${name} …\n`)
@@ -36,7 +34,7 @@ export async function membersFigures({ root, directory }): Promise<(Figure | Ski
   const etcd = lacksEtcd ? undefined : await run('etcd', { kind: 'etcd' })
   const figures: (Figure | Skipped)[] = lacksEtcd ? [{ name: 'members: etcd', skipped: lacksEtcd }] : []
   for (const kind of HOSTS) {
-    const old = await run(`${kind}, 0.6.0`, { kind, source: released })
+    const old = await run(`${kind}, ${LAST_RELEASE.version}`, { kind, source: released.root })
     const plain = await run(kind, { kind })
     const live = await run(`${kind}, live`, { kind, live: true })
     const own = [...changeFigures(live, etcd), ...restFigures({ old, plain, live, etcd })]
@@ -65,7 +63,8 @@ function changeFigures(live, etcd): Figure[] {
 }
 
 function restFigures({ old, plain, live, etcd }): Figure[] {
-  const floorOf = (format) => [`0.6.0 ${format(old.rest)}`, ...(etcd ? [`etcd ${format(etcd.rest)}`] : [])].join(', ')
+  const floorOf = (format) =>
+    [`${LAST_RELEASE.version} ${format(old.rest)}`, ...(etcd ? [`etcd ${format(etcd.rest)}`] : [])].join(', ')
   const megabytes = floorOf((rest) => rest.megabytes.toFixed(1))
   const cpuMs = floorOf((rest) => formatMs(rest.cpuMs))
   return Object.entries({ live, 'not live': plain }).flatMap(([mode, { rest }]) => [
@@ -78,7 +77,12 @@ function restFigures({ old, plain, live, etcd }): Figure[] {
       unit: 'x',
       aim: { atMost: AIMS.cpuRatio },
     },
-    countFigure(`rows a minute at rest, ${mode}`, rowsOf(rest), `0.6.0 ${old.rest.rowsWritten.toFixed(0)}`, AIMS.rows),
+    countFigure(
+      `rows a minute at rest, ${mode}`,
+      rowsOf(rest),
+      `${LAST_RELEASE.version} ${old.rest.rowsWritten.toFixed(0)}`,
+      AIMS.rows,
+    ),
   ])
 }
 
@@ -91,7 +95,7 @@ function costFigures({ old, plain, live }): Figure[] {
       1,
     )
   }
-  const before = `0.6.0 ${costOf(old.rest, old.rest.rowsWritten).toFixed(0)}`
+  const before = `${LAST_RELEASE.version} ${costOf(old.rest, old.rest.rowsWritten).toFixed(0)}`
   return Object.entries({ live, 'not live': plain }).map(([mode, { rest }]) =>
     countFigure(`dollars a month on Workers Paid, ${mode}`, costOf(rest, rowsOf(rest)), before),
   )

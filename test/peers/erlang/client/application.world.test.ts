@@ -9,14 +9,7 @@ import { until } from '../../../support/until.ts'
 import { erlCall } from '../erl-call.ts'
 import type { Peer } from '../erlang.ts'
 import { type Lab, labSuite, logOf, openLab, PATIENT, startAlone, statusOf, untilStatus } from './client-lab.ts'
-import {
-  type ClientVersion,
-  loadChanged,
-  lossesOf,
-  missingClient,
-  sharedClient,
-  sharedModule,
-} from './erlang-client.ts'
+import { loadChanged, lossesOf, sharedModule } from './erlang-client.ts'
 
 const SHORT_DRAIN = { web: { interval: '1s', policy: { drain: '2s' } } }
 
@@ -39,9 +32,9 @@ for (const otp of releases) {
 }
 
 for (const otp of joinReleases) {
-  async function startShop(lab: Lab, host: number, client?: ClientVersion): Promise<Peer> {
+  async function startShop(lab: Lab, host: number): Promise<Peer> {
     const directory = await sharedModule(otp, join(import.meta.dirname, 'shop.erl'))
-    const peer = await lab.boot(host, { client, flags: ['-pa', directory, '-kernel', 'logger_level', 'info'] })
+    const peer = await lab.boot(host, { flags: ['-pa', directory, '-kernel', 'logger_level', 'info'] })
     await peer.evaluate(`shop:boot(#{${lab.clientOptions(PATIENT)}})`)
     return peer
   }
@@ -77,41 +70,33 @@ for (const otp of joinReleases) {
       )
     })
 
-    for (const client of ['0.4.0', '0.5.0'] as const) {
-      const skip = missingClient(client)
+    it('stays after two leaves until its client restarts, beside a talking node', async (t) => {
+      const lab = await openLab(t, otp, SHORT_DRAIN)
+      const [peer, node] = [await startShop(lab, 1), await lab.boot(2)]
+      await lab.start(node, PATIENT)
+      await peer.evaluate(`register(talker, ${talkTo(node)})`)
+      await node.evaluate('rollcall:leave()')
+      await untilStatus(node, 'troubles', /Something reconnects.*Stop the node/)
+      await untilPrints(peer, 'it has its own client')
+      assert.equal(await lossesOf([peer]), 2)
+      assert.equal(await countLogged(node, 'Something reconnects'), 1)
 
-      it(`stays after two leaves until its client restarts, beside a talking node of ${client}`, {
-        skip,
-      }, async (t) => {
-        const lab = await openLab(t, otp, SHORT_DRAIN)
-        const [peer, node] = [await startShop(lab, 1, client), await lab.boot(2)]
-        await lab.start(node, PATIENT)
-        await peer.evaluate(`register(talker, ${talkTo(node)})`)
-        await node.evaluate('rollcall:leave()')
-        await untilStatus(node, 'troubles', /Something reconnects.*Stop the node/)
-        await untilPrints(peer, 'it has its own client')
-        assert.equal(await lossesOf([peer]), 2)
-        assert.equal(await countLogged(node, 'Something reconnects'), 1)
+      await peer.evaluate('exit(whereis(talker), kill)')
+      await node.evaluate('[supervisor:Step(kernel_sup, rollcall) || Step <- [terminate_child, restart_child]]')
+      assert.doesNotMatch(await statusOf(node, 'troubles'), /Something reconnects/)
+      assert.equal(await node.evaluate('rollcall:leave(), nodes()'), '[]')
+    })
 
-        await peer.evaluate('exit(whereis(talker), kill)')
-        await node.evaluate('[supervisor:Step(kernel_sup, rollcall) || Step <- [terminate_child, restart_child]]')
-        assert.doesNotMatch(await statusOf(node, 'troubles'), /Something reconnects/)
-        assert.equal(await node.evaluate('rollcall:leave(), nodes()'), '[]')
-      })
-
-      it(`keeps its peers while it drains, also a later one of ${client}`, { skip }, async (t) => {
-        const lab = await openLab(t, otp, SHORT_DRAIN)
-        const [peer, node] = [await startShop(lab, 1), await startShop(lab, 2)]
-        // The registry could forget the draining node while the compiler runs.
-        await sharedClient(otp, client)
-        await drain(node)
-        const later = await startShop(lab, 3, client)
-        await untilPrints(later, 'it has its own client')
-        await untilFullMesh([peer, node, later])
-        assert.equal(await lossesOf([peer, node, later]), 0)
-        assert.doesNotMatch(await logOf(peer), /WARNING/)
-      })
-    }
+    it('keeps its peers while it drains, also one that starts later', async (t) => {
+      const lab = await openLab(t, otp, SHORT_DRAIN)
+      const [peer, node] = [await startShop(lab, 1), await startShop(lab, 2)]
+      await drain(node)
+      const later = await startShop(lab, 3)
+      await untilPrints(later, 'it has its own client')
+      await untilFullMesh([peer, node, later])
+      assert.equal(await lossesOf([peer, node, later]), 0)
+      assert.doesNotMatch(await logOf(peer), /WARNING/)
+    })
 
     it('stays out if it sends nothing, although each new node dials it', async (t) => {
       const lab = await openLab(t, otp, { listed: [1, 2, 3, 4, 5, 6] })
@@ -126,11 +111,11 @@ for (const otp of joinReleases) {
       assert.equal(await statusOf(node, 'troubles'), '#{}')
     })
 
-    it('does not evict a draining node of 0.5.0', { skip: missingClient('0.5.0') }, async (t) => {
+    it('does not evict a draining node', async (t) => {
       const lab = await openLab(t, otp)
-      const [peer, old] = [await startShop(lab, 1), await startShop(lab, 2, '0.5.0')]
-      await drain(old)
-      assert.equal(await peer.evaluate(`rollcall_mesh:evict('${old.node}', <<"leaving">>)`), 'stopping')
+      const [peer, draining] = [await startShop(lab, 1), await startShop(lab, 2)]
+      await drain(draining)
+      assert.equal(await peer.evaluate(`rollcall_mesh:evict('${draining.node}', <<"leaving">>)`), 'stopping')
       assert.equal(await lossesOf([peer]), 0)
     })
 

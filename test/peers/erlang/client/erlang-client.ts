@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { COMMITS, missingCommit, unpackTree } from '../../../support/released-source.ts'
+import { unpackTree } from '../../../support/released-source.ts'
 import { buildOnce } from '../../../support/shared-build.ts'
 import { NODEDOWNS, type Peer } from '../erlang.ts'
 import { environmentOf } from '../../../support/otp.ts'
@@ -22,8 +22,8 @@ export const HOLD_NEXT_DIAL = `sys:install(net_kernel, {fun
   (State, _, _) -> State
 end, none})`
 
-/** Today's client, or a released one. */
-export type ClientVersion = 'current' | keyof typeof COMMITS
+/** Today's client, or that of the last release. A test of the latter needs `skip: missingCommit()`. */
+export type ClientVersion = 'current' | 'released'
 
 /** The client for Erlang, compiled into `directory`. `flags` make its modules known to `erl`. */
 export interface CompiledClient {
@@ -32,17 +32,13 @@ export interface CompiledClient {
   readonly remove: () => Promise<void>
 }
 
-/** Whether to skip a test that needs this client, as {@link missingCommit}. */
-export function missingClient(version: ClientVersion): string | false {
-  return version !== 'current' && missingCommit(COMMITS[version])
-}
-
-/** The directory of a client's sources. Those of a release come from git. */
+/** The directory of a client's sources. Those of the release come from git. */
 export async function sourcesOf(version: ClientVersion): Promise<string> {
   if (version === 'current') return SOURCES.current
   return await buildOnce(`client-${version}-sources`, async (directory) => {
-    unpackTree(`${COMMITS[version]}:clients/erlang/rollcall/src`, directory)
-    return directory
+    const path = 'clients/erlang/rollcall/src'
+    unpackTree(directory, [path])
+    return join(directory, path)
   })
 }
 

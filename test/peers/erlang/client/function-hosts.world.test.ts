@@ -9,7 +9,7 @@ import { serveLoopback } from '../../../support/loopback.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import { eventOf } from '../../aws/lambda.ts'
-import { missingClient, startClient } from './erlang-client.ts'
+import { startClient } from './erlang-client.ts'
 
 type Handler = Awaited<ReturnType<typeof createHandler>>
 
@@ -55,15 +55,15 @@ async function serveLambda(t: TestContext, first: object) {
 }
 
 /** Starts the nodes A and B, which have the client's code but do not run it yet. */
-async function startNodes(t: TestContext, otp: string, client: 'current' | '0.3.0') {
+async function startNodes(t: TestContext, otp: string) {
   const { boot } = await openCluster(t, { otp })
-  return await Promise.all([boot(A, { client }), boot(B, { client })])
+  return await Promise.all([boot(A), boot(B)])
 }
 
 for (const otp of releases) {
   describe(`behind a Lambda function URL, on OTP ${otp}`, { skip: missingReleases([otp]) }, () => {
     it('the client connects the members of one source while another hangs', async (t) => {
-      const nodes = await startNodes(t, otp, 'current')
+      const nodes = await startNodes(t, otp)
       const { url } = await serveLoopback(t, () => undefined)
       const lambda = await serveLambda(t, configOf({ static: { nodes: [A, B] } }, { http: { url, node: '{node}' } }))
       await Promise.all(nodes.map((node) => startClient(node, lambda.clientOptions)))
@@ -72,54 +72,17 @@ for (const otp of releases) {
       await until('the failed source in the status', hasFailed)
     })
 
-    // Enough stopped nodes for a state that this client compresses.
-    for (const [client, gzipStatus, length] of [
-      ['current', 200, 60],
-      ['0.3.0', 400, 20],
-    ] as const) {
-      const skip = missingClient(client)
-      it(`the ${client} client connects a new member after it has begun to compress its requests`, {
-        skip,
-      }, async (t) => {
-        const [a, b] = await startNodes(t, otp, client)
-        const stopped = Array.from({ length }, (_, index) => `stopped${index}@127.0.0.1`)
-        const lambda = await serveLambda(t, configOf({ static: { nodes: [A, ...stopped] } }))
-        await startClient(a, lambda.clientOptions)
-        const compressed = () => lambda.calls.find(({ isGzip }) => isGzip)
-        await until('a compressed request', () => compressed() !== undefined)
-        assert.equal(compressed()?.status, gzipStatus)
-        lambda.deploy(configOf({ static: { nodes: [A, B, ...stopped] } }))
-        await untilFullMesh([a, b])
-      })
-    }
-  })
-}
-
-// httpc has changed how it repeats a 503, so this also runs on a release between the oldest and the newest.
-for (const otp of new Set([...releases, process.env.OTP ?? '27'])) {
-  const options = { skip: missingReleases([otp]) || missingClient('0.3.0') }
-  it(`the released client shows a 503 after one request, and recovers, on OTP ${otp}`, options, async (t) => {
-    const [a, b] = await startNodes(t, otp, '0.3.0')
-    const config = configOf({ static: { nodes: [A, B] } })
-    const lambda = await serveLambda(t, { ...config, auth: undefined })
-    // A running client has retries of its own, so count the requests of a single call.
-    const call = a.evaluate(
-      `begin
-      {ok, Options} = rollcall_options:check(#{${lambda.clientOptions}}),
-      {ok, Http} = rollcall_http:open(Options),
-      rollcall_http:call(Http, {register, "1", true})
-    end`.replaceAll('\n', ' '),
-    )
-    let hasEnded = false
-    const ended = call.catch(String).finally(() => (hasEnded = true))
-    await until('the end of the call, or its repetition', () => hasEnded || lambda.calls.length > 1)
-    assert.equal(lambda.calls.length, 1)
-    assert.match(await ended, /auth_not_configured/)
-
-    await startClient(a, lambda.clientOptions)
-    const isShown = async () => (await a.evaluate('rollcall:status()')).includes('auth_not_configured')
-    await until('the error in the status', isShown)
-    lambda.deploy(config)
-    await untilFullMesh([a, b])
+    it('the client connects a new member after it has begun to compress its requests', async (t) => {
+      const [a, b] = await startNodes(t, otp)
+      // Enough stopped nodes for a state that the client compresses.
+      const stopped = Array.from({ length: 60 }, (_, index) => `stopped${index}@127.0.0.1`)
+      const lambda = await serveLambda(t, configOf({ static: { nodes: [A, ...stopped] } }))
+      await startClient(a, lambda.clientOptions)
+      const compressed = () => lambda.calls.find(({ isGzip }) => isGzip)
+      await until('a compressed request', () => compressed() !== undefined)
+      assert.equal(compressed()?.status, 200)
+      lambda.deploy(configOf({ static: { nodes: [A, B, ...stopped] } }))
+      await untilFullMesh([a, b])
+    })
   })
 }

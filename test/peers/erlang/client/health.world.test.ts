@@ -7,7 +7,6 @@ import { VERSION } from '../../../../runtime/version.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
-import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
 import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { createTable, CREDENTIALS } from '../../aws/dynamodb-table.ts'
@@ -18,7 +17,6 @@ import { HOLD_LOCK } from '../hanging-sync.ts'
 import { filterPackets, type Lab, type LabOptions, labSuite, openLab } from './client-lab.ts'
 
 const [OTP] = joinReleases
-const RELEASED = '9a30122'
 const PORT = 9100
 const FLAGS = ['-kernel', 'net_ticktime', '12', 'inet_dist_listen_min', `${PORT}`, 'inet_dist_listen_max', `${PORT}`]
 const POLL_MS = 500
@@ -186,32 +184,5 @@ describe("a client's report", labSuite(OTP), () => {
     await member.evaluate('exit(whereis(lock_holder), kill)')
     await untilStatus('connected')
     assert.equal(await peer.evaluate('maps:get(troubles, rollcall:status())'), '#{}')
-  })
-})
-
-describe('old and new side by side', labSuite(OTP), () => {
-  const skip = missingPrograms('curl') || missingCommit(RELEASED)
-
-  it('a released client is unknown, and a new one beside it is connected', { skip }, async (t) => {
-    const lab = await openLab(t, OTP, { listed: [1, 2] })
-    await lab.cluster([1], { client: '0.3.0' })
-    await lab.start(await lab.boot(2))
-    const read = async () => (await readInLab(lab)).members.map(({ status }) => status).join()
-    await until('the report of the new client', async () => (await read()) === 'unknown,connected')
-    assert.equal((await readInLab(lab)).reasons[0].code, 'no_report')
-  })
-
-  it('a report does not make a registration too large for the released function', { skip }, async (t) => {
-    const lab = await openLab(t, OTP, { cli: await unpackReleased(t, RELEASED) })
-    const peer = await lab.boot(1)
-    const results = await peer.evaluate(`
-      {ok, Options} = rollcall_options:check(#{url => "${lab.url}", topology => web}),
-      {ok, Http} = rollcall_http:open(Options),
-      Names = [iolist_to_binary([lists:duplicate(200, $a), integer_to_list(N), "@h"]) || N <- lists:seq(1, 20)],
-      Disconnects = rollcall_disconnects:add(b@h, disconnect, []),
-      Report = rollcall_health:report(Names, [], rollcall_absence:new([]), Disconnects),
-      Meta = fun(Size) -> #{meta => maps:from_keys([a, b, c, d], binary:copy(<<"x">>, Size))} end,
-      [element(1, rollcall_http:call(Http, {register, "1", Meta(Size), Report, true})) || Size <- [1, 750, 1005]]`)
-    assert.equal(results, '[ok,ok,ok]')
   })
 })

@@ -10,7 +10,7 @@ import { complete, createMemoryLog, createScripted, topologiesOf } from '../../.
 import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { failedDials, labSuite, logOf, openLab, PATIENT, statusOf, untilDialsFail, untilStatus } from './client-lab.ts'
-import { loadChanged, missingClient } from './erlang-client.ts'
+import { loadChanged } from './erlang-client.ts'
 
 // Three renewals outlast the polling interval, at which a node that does not rest would plan.
 const TTL = '12s'
@@ -181,32 +181,29 @@ describe('between two renewals, a member', labSuite(otp), () => {
   const untilPeers = (peer: Peer, count: number) =>
     until(`${count} peers`, async () => (await peer.evaluate('length(nodes())')) === String(count))
 
-  for (const client of ['current', '0.5.0']) {
-    const options = { skip: missingClient(client) }
-    it(`sends no request for a crash loop, a stop or a kill, with ${client} clients beside it`, options, async (t) => {
-      const { lab, settled, betweenRenewals, untilRest } = await setUp(t)
-      const [one] = await settled([1, 2])
-      const [stopped, killed] = await Promise.all([3, 4].map((number) => lab.boot(number, { client })))
-      for (const peer of [stopped, killed]) await lab.start(peer, PATIENT)
-      await untilRest(4)
-      const requests = await betweenRenewals(one, async () => {
-        for (let round = 0; round < 2; round++) {
-          const failing = await lab.boot(5, { client })
-          await lab.start(failing, PATIENT)
-          await failing.evaluate('supervisor:terminate_child(kernel_sup, rollcall)')
-          await failing.kill()
-        }
-        await stopped.evaluate('timer:apply_after(100, init, stop, [])')
-        await untilPeers(one, 2)
-        assert.doesNotMatch(await statusOf(one, 'troubles'), RegExp(stopped.node))
-        await killed.kill()
-        await untilDialsFail(one, 2)
-        await lab.boot(4, { client: 'none' })
-        await untilPeers(one, 2)
-      })
-      assert.deepEqual(requests, [])
+  it('sends no request for a crash loop, a stop or a kill', async (t) => {
+    const { lab, settled, betweenRenewals, untilRest } = await setUp(t)
+    const [one] = await settled([1, 2])
+    const [stopped, killed] = await Promise.all([3, 4].map((number) => lab.boot(number)))
+    for (const peer of [stopped, killed]) await lab.start(peer, PATIENT)
+    await untilRest(4)
+    const requests = await betweenRenewals(one, async () => {
+      for (let round = 0; round < 2; round++) {
+        const failing = await lab.boot(5)
+        await lab.start(failing, PATIENT)
+        await failing.evaluate('supervisor:terminate_child(kernel_sup, rollcall)')
+        await failing.kill()
+      }
+      await stopped.evaluate('timer:apply_after(100, init, stop, [])')
+      await untilPeers(one, 2)
+      assert.doesNotMatch(await statusOf(one, 'troubles'), RegExp(stopped.node))
+      await killed.kill()
+      await untilDialsFail(one, 2)
+      await lab.boot(4, { client: 'none' })
+      await untilPeers(one, 2)
     })
-  }
+    assert.deepEqual(requests, [])
+  })
 
   it('redials a peer that has shut down without a request, an event or a trouble', async (t) => {
     const { settled, betweenRenewals } = await setUp(t)

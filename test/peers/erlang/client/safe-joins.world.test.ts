@@ -4,12 +4,11 @@ import { describe, it } from 'node:test'
 import { COOKIE } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
-import { COMMITS, unpackReleased } from '../../../support/released-source.ts'
+import { missingCommit } from '../../../support/released-source.ts'
 import { until } from '../../../support/until.ts'
 import { filterPackets, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
-import { HOLD_NEXT_DIAL, lossesOf, missingClient } from './erlang-client.ts'
+import { HOLD_NEXT_DIAL, lossesOf } from './erlang-client.ts'
 
-const MIXES = Object.entries(COMMITS).flatMap(([client, commit]) => [{ client }, { client, commit }])
 const NEW_CONNECTION = 'tcp flags & (syn | ack) == syn'
 const PROBE = '{rollcall_handshake, probe, 1}'
 // `global` calls this each time that it wants to merge two groups.
@@ -113,9 +112,9 @@ for (const otp of joinReleases) {
       assert.equal(await added.evaluate('nodes()'), `['${member.node}']`)
     })
 
-    it('only its own group under groupBy, as do released clients', { skip: missingClient('0.6.0') }, async (t) => {
+    it('only its own group under groupBy, as does the released client', { skip: missingCommit() }, async (t) => {
       const lab = await openLab(t, otp, { web: { groupBy: 'basename' } })
-      const groups = { blue: ['0.3.0', 'current'], green: ['0.5.0', '0.6.0'] } as const
+      const groups = { blue: ['released', 'current'], green: ['current', 'released'] } as const
       const peers = []
       for (const [basename, clients] of Object.entries(groups)) {
         for (const client of clients) {
@@ -130,26 +129,23 @@ for (const otp of joinReleases) {
       assert.equal(await lossesOf(peers), 0)
     })
 
-    for (const { client, commit } of MIXES) {
-      const skip = missingClient(client)
-      it(`the client of ${client} through ${commit ? 'its own' : "today's"} function`, { skip }, async (t) => {
-        const lab = await openLab(t, otp, commit ? { cli: await unpackReleased(t, commit) } : {})
-        const peers = await lab.cluster([1, 2], { client })
-        for (const number of [3, 4]) {
-          const added = await lab.boot(number)
-          await lab.start(added, PATIENT)
-          assert.equal(await added.evaluate('length(nodes())'), String(peers.length))
-          assert.equal(await statusOf(added, 'joined'), 'true')
-          peers.push(added)
-        }
-        const last = await lab.boot(5, { client })
-        await lab.start(last)
-        await untilFullMesh([...peers, last])
-        assert.equal(await lossesOf(peers), 0)
-        for (const leaver of [last, peers.pop()]) await leaver.evaluate('rollcall:leave()')
-        await untilFullMesh(peers)
-        for (const peer of peers) await untilStatus(peer, 'formed', 'true')
-      })
-    }
+    it("released clients, in either order, through today's function", { skip: missingCommit() }, async (t) => {
+      const lab = await openLab(t, otp)
+      const peers = await lab.cluster([1, 2], { client: 'released' })
+      for (const number of [3, 4]) {
+        const added = await lab.boot(number)
+        await lab.start(added, PATIENT)
+        assert.equal(await added.evaluate('length(nodes())'), String(peers.length))
+        assert.equal(await statusOf(added, 'joined'), 'true')
+        peers.push(added)
+      }
+      const last = await lab.boot(5, { client: 'released' })
+      await lab.start(last)
+      await untilFullMesh([...peers, last])
+      assert.equal(await lossesOf(peers), 0)
+      for (const leaver of [last, peers.pop()]) await leaver.evaluate('rollcall:leave()')
+      await untilFullMesh(peers)
+      for (const peer of peers) await untilStatus(peer, 'formed', 'true')
+    })
   })
 }

@@ -8,14 +8,14 @@ import { until } from '../../../support/until.ts'
 import { joined, openBootLab } from '../boot/boot-lab.ts'
 import { COUNT_NODEDOWN, NODEDOWNS, type Peer } from '../erlang.ts'
 
-const RELEASED = '65c6550'
-const skip = missingPrograms('erl', 'epmd') || missingNamespaces() || missingCommit(RELEASED)
+const skip = missingPrograms('erl', 'epmd') || missingNamespaces() || missingCommit()
 
-suite(`A controller of ${RELEASED} and one of today`, { skip, timeout: 600_000 }, () => {
+suite('A controller of the last release and one of today', { skip, timeout: 600_000 }, () => {
   for (const first of ['the released one', "today's"]) {
     test(`join nodes and take over without a nodedown, if ${first} starts first`, async (t) => {
       const lab = await openBootLab(t, { hosts: 7 })
-      const released = { cli: await unpackReleased(t, RELEASED) }
+      const { cli } = await unpackReleased(t)
+      const released = { cli }
       const [owner, standby] = first === "today's" ? [{}, released] : [released, {}]
       const calls = [lab.bootName(0), lab.bootName(6)]
       const members: Peer[] = []

@@ -1,11 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
 import { until } from '../../../support/until.ts'
 import { type Controller, seen } from '../controller/controller-mesh.ts'
 import { listing, sidecarOf, skip, startNodes } from './cluster.ts'
 
-const RELEASED = '9a30122'
 // Without the command, no node would ever be removed.
 const SLOW = { topology: { policy: { grace: '1h', confirm: '1h' } } }
 
@@ -84,20 +82,4 @@ test('remove takes out a node that was delisted before the controller started', 
   await until('the controller to let go', async () => (await nodes[2].evaluate('nodes(connected)')) === '[]')
   await mesh.untilFullMesh(nodes.slice(0, 2))
   assert.deepEqual(await seen(nodes), ['{0,1,0}', '{0,1,0}', '{0,2,0}'])
-})
-
-test(`a controller of ${RELEASED} does not reconnect a removed node`, {
-  skip: skip || missingCommit(RELEASED),
-}, async (t) => {
-  const { mesh, nodes, names } = await startNodes(t, 3)
-  const released = await mesh.control({ ...SLOW, name: 'old@127.0.0.1', cli: await unpackReleased(t, RELEASED) })
-  await mesh.untilFullMesh(nodes)
-  await released.emits('nodeup', 3)
-  const controller = await mesh.control(SLOW)
-  await controller.emits('nodeup', 3)
-  await mesh.list(names.slice(1))
-  assert.equal((await controller.run('remove', names[0])).code, 0)
-  await released.emits('nodedown')
-  assert.equal((await released.run('discover')).code, 0)
-  assert.equal(await nodes[0].evaluate('nodes()'), '[]')
 })
