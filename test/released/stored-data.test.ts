@@ -7,6 +7,7 @@ import { test } from 'node:test'
 import { createLog } from '../../agent/run/log.ts'
 import { readStateFile } from '../../agent/run/state-file.ts'
 import { parseState } from '../../core/plan/state-schema.ts'
+import { RegistryObject } from '../../functions/hosts/durable-object.ts'
 import { openObjectState } from '../../functions/stores/object-state.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { createMemoryLog } from '../support/scripted.ts'
@@ -27,6 +28,31 @@ for (const name of globSync('*/data*/*', { cwd: import.meta.dirname }).toSorted(
   const skip = file === 'postgres.sql' && missingPrograms('postgres')
   test(`${name} opens whole`, { skip }, (t) => checkOf(file)(join(import.meta.dirname, name), t))
 }
+
+test('a Durable Object continues the confirmed and the pending expiries of 0.7.0', async (t) => {
+  const directory = join(import.meta.dirname, '0.7.0-570c99d8/data-expiries')
+  const storage = await restoreTable(join(directory, 'durable-object.json'), 'leases')
+  await restoreTable(join(directory, 'durable-object-saved.json'), 'saved', storage)
+  // The expiry of the first is confirmed. The other two have expired during an outage.
+  const [dead, running, lost] = ['app@10.0.0.1', 'app@10.0.0.2', 'app@10.0.0.3']
+  t.mock.timers.enable({ apis: ['Date'], now: STORED_AT })
+  const printed = ['log', 'info'].map((method) => t.mock.method(console, method, () => {}).mock)
+  const web = { sources: [{ registry: { store: 'durable-object' } }] }
+  const env = { ROLLCALL_CONFIG: JSON.stringify({ auth: 'none', topologies: { web } }) }
+  const object = new RegistryObject({ storage, id: { name: 'web' } }, env)
+  const call = (path, init) => object.fetch(new Request(`http://function.test/v1/topologies/web/${path}`, init))
+  const expired = async () => (await (await call('health')).json()).expired
+
+  // Only the saved rows still know the three.
+  storage.sql.exec("DELETE FROM leases WHERE node <> '#clock'")
+  assert.deepEqual(await expired(), [dead])
+  for (let renewals = 0; renewals < 7; renewals++) {
+    await call(`members/${running}`, { method: 'PUT', body: '{"id":"start-2"}' })
+    t.mock.timers.tick(10_000)
+  }
+  assert.deepEqual(await expired(), [dead, lost])
+  assert.match(JSON.stringify(printed.map(({ calls }) => calls)), /10.0.0.2 registered again, without having restarted/)
+})
 
 function checkOf(file) {
   if (file in openStored) return assertRegistry

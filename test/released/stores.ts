@@ -57,10 +57,9 @@ export const openStored: Readonly<Record<string, (file: string, t: TestContext) 
   },
 }
 
-/** Returns a Durable Object's storage with one table. The file says how it was created, and has its rows. */
-export async function restoreTable(file: string, table: string): Promise<ObjectStorage> {
+/** Adds a table to a Durable Object's storage. The file says how it was created, and has its rows. */
+export async function restoreTable(file: string, table: string, storage = createStorage()): Promise<ObjectStorage> {
   const { schema, rows } = JSON.parse(await readFile(file, 'utf8'))
-  const storage = createStorage()
   storage.sql.exec(schema)
   for (const row of rows) storage.sql.exec(`INSERT INTO ${table} VALUES (?, ?)`, ...Object.values<string>(row))
   return storage
