@@ -4,10 +4,9 @@
 // http/ authentication and the formats, cache/ the cached source responses, registry/ and stores/ the leases. node.ts, lambda-host.ts and
 // worker-host.ts put these together for one platform each, and library/ for a program's own host.
 export { createApp, createMinimalApp, createReadOnlyApp } from './library/app.ts'
-export { createTopologyCache, type TopologyCacheOptions } from './library/cache.ts'
-export type { AppOptions, Route, RouteCaller } from './library/options.ts'
-export type { DiscoveryApp } from './library/program-hono.ts'
-export type { CustomCache as TopologyCache } from './cache/public-types.ts'
+export type { DiscoveryApp } from './library/discovery-app.ts'
+export type { AppOptions, Route, RouteCaller } from './api/app-options.ts'
+export { createTopologyCache, type TopologyCache, type TopologyCacheOptions } from './cache/topology-cache.ts'
 export { type Bindings, type Owner } from './api/context.ts'
 export type { SourceLoaders } from './cache/cached-source.ts'
 export {
@@ -32,16 +31,3 @@ export { observe, type Source, type SourceContext } from '../sources/source.ts'
 export { type Log } from '../runtime/log.ts'
 export { stores } from './stores/index.ts'
 export type { StoredLeases, LeaseStore, OpenStore, StoreOptions, Stores } from './stores/store.ts'
-// Only for programs that were written for the first release.
-export {
-  /** @deprecated Use `createTopologyCache`. */ createTopologyCache as createObserver,
-  /** @deprecated Use `TopologyCacheOptions`. */ type TopologyCacheOptions as ObserverOptions,
-} from './library/cache.ts'
-export type {
-  /** @deprecated Use `TopologyCache`. */ Observer,
-  /** @deprecated Use `MembersSnapshot`. */ View,
-} from './cache/public-types.ts'
-export type {
-  /** @deprecated Use `RequestOptions`. */ RequestOptions as CallOptions,
-} from '../clients/typescript/client.ts'
-export type { /** @deprecated Use `StoredLeases`. */ StoredLeases as Kept } from './stores/store.ts'

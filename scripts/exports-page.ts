@@ -7,9 +7,8 @@ const ROOT = join(import.meta.dirname, '..')
 
 const HEAD = `# Exports
 
-Each line is the first sentence of an export's JSDoc. Your editor shows the rest, and describes the types. Deprecated
-exports still work, but are not listed. [Entries and bundlers](../guides/javascript.md#entries-and-bundlers) says where
-each entry runs.
+Each line is the first sentence of an export's JSDoc. Your editor shows the rest, and describes the types.
+[Entries and bundlers](../guides/javascript.md#entries-and-bundlers) says where each entry runs.
 
 \`rollcall\` itself exports all of \`rollcall/client\` and \`rollcall/core\`.
 `
@@ -51,13 +50,10 @@ function entries(): [string, string][] {
     ])
 }
 
-/** The exports that are not deprecated, in alphabetical order. */
+/** The exports, in alphabetical order. */
 function rowsOf(entry: string, symbols: readonly Symbol[], checker: Checker): Row[] {
-  const rows = symbols.flatMap((symbol) => {
+  const rows = symbols.map((symbol) => {
     const target = symbol.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol
-    // An old name is deprecated where the entry exports it.
-    const tags = [symbol, target].flatMap((each) => checker.getJsDocTagsOfSymbol(each))
-    if (tags.some(({ name }) => name === 'deprecated')) return []
     const summary = firstSentence(checker.getDocumentationCommentOfSymbol(target))
     if (summary === '')
       throw new TypeError(`${symbol.name} of ${entry} has no JSDoc. Add a sentence that says what it is.`)

@@ -9,10 +9,10 @@ const config = parseConfig({
   topologies: { web: { sources: [{ registry: { store: 'memory' } }] } },
   auth: 'none',
 })
-const discovery = createApp(config)
+const discovery = createApp({ ...config, basePath: '/discovery' })
 
 const app = new Hono()
 app.get('/', (c) => c.text('This is your app. The discovery function is at /discovery/.\n'))
-app.route('/discovery', discovery)
+app.all('/discovery/*', (c) => discovery.fetch(c.req.raw))
 
 export default app

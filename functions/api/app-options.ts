@@ -4,7 +4,6 @@ import type { Log } from '../../runtime/log.ts'
 import type { SourceContext } from '../../sources/source.ts'
 import type { createCachedSource, RunLookup, SourceLoaders } from '../cache/cached-source.ts'
 import type { WaitForSources } from '../cache/deadline.ts'
-import type { CustomCache, Observer } from '../cache/public-types.ts'
 import type { SavedState } from '../cache/saved-state.ts'
 import type { Compress } from '../cache/snapshot.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
@@ -16,7 +15,7 @@ import type { createRegistry } from '../registry/registry.ts'
 import type { RegistryAppOptions } from './registry-app.ts'
 import type { FunctionStats, RequestCounts } from './stats.ts'
 
-/** The options of `buildApp`. */
+/** The options of `createMinimalApp`. `createApp` takes them too, and has defaults for more of them. */
 export interface AppOptions extends RegistryAppOptions {
   /** The topologies to serve, by name. */
   topologies: Config['topologies']
@@ -56,7 +55,7 @@ export interface AppOptions extends RegistryAppOptions {
   compress?: Compress | undefined
   /** Checks each request first. It throws if the host refuses the request. @default allows every request */
   guard?: ((request: Request) => void) | undefined
-  /** Routes that only some hosts have, by path: see host-routes.ts. @default none */
+  /** Routes that only some hosts have, by path, such as `readiness`. @default none */
   routes?: Readonly<Record<string, Route>> | undefined
 }
 
@@ -94,18 +93,6 @@ export interface StatefulParts {
  * caller.
  */
 export type Route = (caches: readonly TopologyCache[], caller: RouteCaller) => Reply | Promise<Reply>
-
-/** A route that the package exports. Programs may call it with their own caches and caller. */
-export type ExportedRoute = (
-  caches: readonly (CustomCache | Observer)[],
-  caller: Pick<RouteCaller, 'authorization' | 'get'> & Partial<RouteCaller>,
-) => ReturnType<Route>
-
-/** An {@link ExportedRoute} of the first release, whose routes had no caller. */
-export type CallerlessRoute = (
-  caches: Parameters<ExportedRoute>[0],
-  caller?: Parameters<ExportedRoute>[1],
-) => ReturnType<Route>
 
 /** The caller of a {@link Route}. */
 export interface RouteCaller {

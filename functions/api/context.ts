@@ -27,10 +27,7 @@ export interface CurrentMembers {
   readonly headers: Readonly<Record<string, string>>
 }
 
-/**
- * Hono's context for one request. If a program has mounted the app, the context comes from the program's copy of Hono,
- * which may be any version of 4 or 5. So use only what all of them have, and no helper of Hono that takes a context.
- */
+/** Hono's context for one request. */
 export type RequestContext = Context<{ Bindings: Bindings }> & {
   /** The name of the caller's token, once it is known. */
   token?: string

@@ -1,6 +1,5 @@
 // The middleware around every route. It assigns the request id, handles CORS, turns errors into problem details and
-// logs the request. It wraps each handler, because Hono middleware would also run for the routes of a program that
-// mounts the app.
+// logs the request.
 import type { RollcallError } from '../../core/common/error.ts'
 import type { Log, LogLevel } from '../../runtime/log.ts'
 import type { RequestContext } from './context.ts'

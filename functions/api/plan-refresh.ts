@@ -54,7 +54,7 @@ function hasMember(nodes: readonly NodeName[], cache: TopologyCache): boolean {
 async function rereadRegistry(c: RequestContext, cache: TopologyCache): Promise<CachedSource | undefined> {
   const source = sharedRegistryOf(cache)
   // A plan with a failed source lets no node start alone, and the backoff applies.
-  if (source?.requery === undefined || source.last()?.outcome === 'failed') return undefined
+  if (source === undefined || source.last()?.outcome === 'failed') return undefined
   const waitUntil = (query: Promise<void>) => keepAlive(c, query)
   const reading = source.requery(waitUntil).then(() => true)
   // The other sources need not wait for the registry.

@@ -46,7 +46,7 @@ export function createReadRoutes({ now, compress, registration, health, refreshe
     const snapshot = isWanted ? whole.only(whole.members.filter(isWanted).map((each) => dated(each, cache))) : whole
     if (wantsText(c)) return ok(snapshot.lines(), { ...all, ...PLAIN })
     if (compress === undefined || !TAKES_GZIP.test(c.req.header('accept-encoding') ?? '')) {
-      return ok(snapshot.body?.(time) ?? snapshot.render(time), all)
+      return ok(snapshot.body(time), all)
     }
     const body = snapshot.pack(time, compress)
     return { status: 200, headers: typeof body === 'string' ? all : { ...all, 'Content-Encoding': 'gzip' }, body }

@@ -55,17 +55,17 @@ export interface CachedSource {
   /** Writes a changed member through to the cached response. Querying the source instead would read all members for each change. */
   put(written: MemberInput): void
   /** The members that were written since the last successful query began. The cached response keeps its timestamp, so a plan would not notice them. */
-  updates?(): MemberUpdate[]
+  updates(): MemberUpdate[]
   /** Makes the next call of `due` start a query, even if another one is running. */
   expire(): void
   /** Resolves when a query that started after this call has ended. Callers that arrive together share it. */
-  requery?(waitUntil?: (query: Promise<void>) => void): Promise<void>
+  requery(waitUntil?: (query: Promise<void>) => void): Promise<void>
   /** The last observation; undefined before the first one. */
   last(): Observation | undefined
   /** The last response; undefined if there is none, or if the source is failing and the response is older than `stale`. */
   answer(): SourceResponse | undefined
   /** For how long a cache before this one, such as a DNS resolver, may repeat a response, in ms. */
-  originTtlMs?(): number
+  originTtlMs(): number
   /** Whether the source has ever responded. */
   hasAnswered(): boolean
   /** The time of the query for the last response, however old it is. */

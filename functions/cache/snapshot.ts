@@ -23,7 +23,7 @@ export interface MembersSnapshot {
   /** Returns the `MembersDocument` as JSON, with all ages as of `time`. */
   render(time: number): string
   /** Returns that JSON as a response body. A long list is pre-encoded as UTF-8, because encoding it for each caller takes longer than sending it. */
-  body?(time: number): string | Uint8Array<ArrayBuffer>
+  body(time: number): string | Uint8Array<ArrayBuffer>
   /**
    * Returns that JSON, compressed if the list is long and several callers have requested it. They then share one body for up to a
    * second, so its ages can be that much too low. The headers of the response have the exact age.

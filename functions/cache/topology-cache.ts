@@ -23,6 +23,10 @@ export interface TopologyCacheOptions extends Omit<CachedSourceOptions, 'changed
    * query ends. Set it to Infinity if no query can continue after the response, as on Lambda. @default 1000
    */
   freshWaitMs?: number | undefined
+  /** Runs each lookup. @default runs it within the source's timeout */
+  runLookup?: RunLookup | undefined
+  /** Creates the cache of each source, for a host that keeps those beyond this cache. @default a new cache in memory */
+  createSource?: typeof createCachedSource | undefined
 }
 
 /** The sources of one topology with their last responses, shared by all callers. */
@@ -49,12 +53,8 @@ export interface TopologyCache {
 }
 
 /** Creates the cache of one topology. It queries sources only during `refresh`, never on its own. */
-export function createTopologyCache(
-  options: TopologyCacheOptions,
-  runLookup?: RunLookup,
-  createSource: typeof createCachedSource = createCachedSource,
-): TopologyCache {
-  const { topology, config, freshWaitMs = FRESH_WAIT_MS } = options
+export function createTopologyCache(options: TopologyCacheOptions): TopologyCache {
+  const { topology, config, freshWaitMs = FRESH_WAIT_MS, runLookup, createSource = createCachedSource } = options
   const { now } = options.context
   // With a registry, a token is enough to list a node, so agents need to know which ones they may dial.
   const hosts = config.sources.some(({ kind }) => kind === 'registry') ? config.hosts : undefined
@@ -129,7 +129,7 @@ function observationOf(source: CachedSource): Observation | undefined {
   const last = source.last()
   if (last === undefined) return undefined
   const stale = last.outcome === 'failed' ? source.answer()?.members : undefined
-  const updates = source.updates?.() ?? []
+  const updates = source.updates()
   return { ...last, ...(stale && { members: [...stale] }), ...(updates.length > 0 && { updates }) }
 }
 

@@ -32,7 +32,7 @@ export function healthInputOf(cache: TopologyCache, { registry, kept }: Reports,
     isPartial: (cache.config.mesh ?? 'full') !== 'full',
     hosts: cache.config.hosts,
     minPeers: cache.config.policy.minPeers,
-    periodMs: Math.max(cache.config.intervalMs, ...cache.sources.map((source) => source.originTtlMs?.() ?? 0)),
+    periodMs: Math.max(cache.config.intervalMs, ...cache.sources.map((source) => source.originTtlMs())),
     now,
   }
 }

@@ -39,6 +39,7 @@ const ACCEPTED = /^(text\/plain|application\/(x-www-form-urlencoded|octet-stream
 export const LARGE_BYTES = 65_536
 // A Lambda function URL decodes a body as UTF-8 if its Content-Type is a textual one, which destroys gzip.
 const CORRUPT_GZIP = 'Invalid request body: corrupt or truncated gzip. Send gzip as application/octet-stream.'
+const BODY_USED = 'The request body was already read. Put the discovery function before the middleware that reads it.'
 const UTF8 = new TextDecoder()
 
 /**
@@ -53,6 +54,7 @@ export async function readJsonBody<Parsed>(request: Request, options: JsonBodyOp
   if (!ACCEPTED.test(request.headers.get('content-type') ?? '')) {
     throw problem('unsupported_media_type', 'Unsupported Content-Type. Send application/json.')
   }
+  if (request.bodyUsed) throw new TypeError(BODY_USED)
   // RFC 9110, section 8.4.1.
   const isGzip = /^(x-)?gzip$/i.test(request.headers.get('content-encoding') ?? '')
   const bytes = await readBytes(request, isGzip, options).catch(() => {

@@ -5,13 +5,13 @@ import type { FunctionConfig } from '../../core/config/function-config.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
 import { guardLog } from '../../runtime/guards.ts'
 import type { Log } from '../../runtime/log.ts'
+import { dnsTransports, hasSystemDns } from '../../sources/shared/dns-transports.ts'
 import { buildApp, buildReadOnlyApp } from '../api/app.ts'
+import type { AppOptions } from '../api/app-options.ts'
 import type { RegistryAppOptions } from '../api/registry-app.ts'
+import { createFreezingHost } from '../hosts/freezing.ts'
 import { defaultLoaders, defaultRoutes, defaultStores, defaultTransports } from './defaults.ts'
-import { renamedOptionsOf } from './deprecated.ts'
-import { withMountableRoutes } from './mount.ts'
-import { type AppOptions, toHostOptions } from './options.ts'
-import type { DiscoveryApp } from './program-hono.ts'
+import { type DiscoveryApp, discoveryAppOf } from './discovery-app.ts'
 
 /** A config from `parseConfig`, with `loaders` and any of the other {@link AppOptions}. */
 interface ConfigWithLoaders extends Omit<AppOptions, 'log'> {
@@ -25,26 +25,34 @@ interface ConfigWithOptions extends Omit<ConfigWithLoaders, 'loaders' | 'stores'
   loaders?: AppOptions['loaders'] | undefined
   /** The stores for leases on this host. @default those of `stores` */
   stores?: AppOptions['stores']
-  /** More routes, by path. @default the status page and `/openapi.json`, unless `loaders` is set */
+  /** More routes, by path. @default the status page and `/openapi.json` */
   routes?: AppOptions['routes']
 }
 
+// Other unknown keys are ignored, because the options hold a whole config. Without `guard`, every request would pass.
+const MISNAMED_OPTIONS = {
+  admit: 'guard',
+  reach: 'transports',
+  waits: 'longPoll',
+  elsewhere: 'ownerOf',
+  patienceMs: 'freshWaitMs',
+}
+
 /**
- * Builds a discovery function from a config, as a Hono app that you can serve or mount. Throws `config` if this host
- * cannot serve one of the topologies.
+ * Builds a discovery function from a config, for any host or framework that takes a `fetch` handler. Throws `config` if
+ * this host cannot serve one of the topologies.
  *
  * @example
  * import { parseConfig } from 'rollcall/core'
  * import { createApp } from 'rollcall/functions'
  *
  * const config = parseConfig({ topologies: { web: { sources: [{ registry: { store: 'memory' } }] } }, auth: 'none' })
- * app.route('/discovery', createApp(config))
+ * const discovery = createApp({ ...config, basePath: '/discovery' })
+ * app.all('/discovery/*', (c) => discovery.fetch(c.req.raw))
  */
 export function createApp(options: ConfigWithOptions): DiscoveryApp {
-  const { loaders = defaultLoaders, stores = defaultStores } = options
-  // Earlier releases required `loaders` and had no page. A program of that time may have its own route at `/`.
-  const { routes = options.loaders === undefined ? defaultRoutes : {} } = options
-  const transports = renamedOptionsOf(options).transports ?? defaultTransports()
+  const { loaders = defaultLoaders, stores = defaultStores, routes = defaultRoutes } = options
+  const { transports = defaultTransports() } = options
   return createMinimalApp({ ...options, loaders, stores, routes, transports })
 }
 
@@ -69,13 +77,23 @@ export function createReadOnlyApp(options: Omit<ConfigWithLoaders, keyof Registr
   return build(buildReadOnlyApp, options)
 }
 
-function build(buildRoutes: typeof buildApp, given: ConfigWithLoaders): DiscoveryApp {
-  requireParsed(given)
-  const { log = { level: 'info' } } = given
-  const options = { ...given, log: isLog(log) ? guardLog(log) : createConsoleLog(log.level) }
-  // `pageRoutes` is recognized by a file of the page. Importing it would add the page to every bundle.
-  const hasPage = options.routes?.['/status.css'] !== undefined
-  return withMountableRoutes(buildRoutes(toHostOptions(options)), { hasPage, hasCors: options.cors !== undefined })
+function build(buildRoutes: typeof buildApp, options: ConfigWithLoaders): DiscoveryApp {
+  requireParsed(options)
+  refuseMisnamed(options)
+  const { log = { level: 'info' } } = options
+  const app = buildRoutes({
+    ...options,
+    log: isLogConfig(log) ? createConsoleLog(log.level) : guardLog(log),
+    transports: options.transports ?? (hasSystemDns() ? dnsTransports : undefined),
+    freezing: options.freshWaitMs === Infinity ? createFreezingHost(options.now) : undefined,
+  })
+  return discoveryAppOf(app)
+}
+
+function refuseMisnamed(options: object): void {
+  for (const [key, name] of Object.entries(MISNAMED_OPTIONS)) {
+    if (key in options) throw new RollcallError('config', `Unknown option ${key}. Rename it to ${name}.`)
+  }
 }
 
 /** JavaScript has no types to catch this mistake. */
@@ -86,8 +104,8 @@ function requireParsed({ topologies }: ConfigWithLoaders): void {
   throw new RollcallError('config', `The config of the discovery function is not parsed. ${advice}`)
 }
 
-/** A logger such as pino has a `level` too. A function, or a logger without `info`, is no config either. */
-function isLog(log: Log | FunctionConfig['log']): log is Log {
-  const { info, warn } = log as Partial<Log>
-  return [log, info, warn].some((each) => typeof each === 'function')
+/** A logger such as pino has a `level` too. */
+function isLogConfig(log: Log | FunctionConfig['log']): log is FunctionConfig['log'] {
+  const { level, info, warn } = log as Partial<Log & FunctionConfig['log']>
+  return level !== undefined && info === undefined && warn === undefined
 }

@@ -8,10 +8,10 @@ import type { PortableKind } from '../../core/config/source-kinds.ts'
 import { dnsTransports, hasSystemDns } from '../../sources/shared/dns-transports.ts'
 import type { LoadersOf, Source } from '../../sources/source.ts'
 import { staticSource } from '../../sources/static.ts'
+import type { AppOptions } from '../api/app-options.ts'
 import { description, pageRoutes } from '../routes/host-routes.ts'
 import { builtInStores } from '../stores/built-in.ts'
 import type { Stores } from '../stores/store.ts'
-import type { AppOptions } from './options.ts'
 import type * as Unbundled from './unbundled.ts'
 
 /** The same kinds of source as in `portableSources`. */

@@ -27,7 +27,7 @@ import { createLeaseLog } from './lease-log.ts'
 import { createLeaseReports } from './lease-reports.ts'
 import { type TokenUse, createQuota } from './quota.ts'
 import { createWriteFailure } from './write-failure.ts'
-import type { Decide, LeaseStore, StoreOptions, Stores } from '../stores/store.ts'
+import { type Decide, type LeaseStore, STORE_TIMEOUT_MS, type StoreOptions, type Stores } from '../stores/store.ts'
 import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
 
 /** The registry of one topology. Nodes register here themselves, and its source lists them. */
@@ -87,7 +87,7 @@ const FULL_RETRY_MS = 5_000
 
 /** Creates the registry of a topology; undefined if its config has none. Throws `config` if this host lacks the store. */
 export function createRegistry(parts: RegistryContext): Registry | undefined {
-  const { topology, config, stores, saved, timeoutMs = 5_000 } = parts
+  const { topology, config, stores, saved, timeoutMs = STORE_TIMEOUT_MS } = parts
   const entry = config.sources.find(({ kind }) => kind === 'registry')
   if (entry === undefined) return undefined
   const options = entry.options as RegistryOptions

@@ -2,7 +2,8 @@
 // token can read.
 import { describeDuration } from '../../core/schema/duration.ts'
 import type { HealthDocument, MembersDocument } from '../../core/api/documents.ts'
-import type { ExportedRoute } from '../api/app-options.ts'
+import type { Route } from '../api/app-options.ts'
+import type { Reply } from '../http/problem.ts'
 import { describeCount, type Html, html } from '../../runtime/page/html.ts'
 import { tokenForm, PAGE_HEADERS, renderPage } from '../../runtime/page/page.ts'
 import { REFRESH_MS } from '../../runtime/page/script.ts'
@@ -17,9 +18,7 @@ const NO_HEALTH = html`<p class="verdict wait">The health could not be read. See
  * The route /: a page with the topologies that the caller may see, and the health, sources and members of each. It asks
  * for a token if the config has one.
  */
-export const statusPage: ExportedRoute = async (caches, { request, authorization, get }) => {
-  // A custom caller may have no request. The page's script then corrects the origin.
-  const url = request?.url ?? 'http://localhost/'
+export const statusPage: Route = async (caches, { request: { url }, authorization, get }) => {
   const { host, searchParams } = new URL(url)
   const origin = new URL('.', url).href.slice(0, -1)
   const search = searchParams.get('q') ?? ''
@@ -42,7 +41,7 @@ export const statusPage: ExportedRoute = async (caches, { request, authorization
     // Each may wait for the sources.
     const [members, judged] = await Promise.all([get(`${path}/members?times=true`), get(`${path}/health`)])
     const body = (await members.json()) as MembersDocument & { code?: string; detail: string }
-    const health = await readHealth(judged)
+    const health = judged.ok ? ((await judged.json()) as HealthDocument) : undefined
     statuses.add(health?.status ?? 'unknown')
     // There is no list until a source has responded. The health then says why none has.
     if (body.code === 'no_answer_yet' && health) return describeProblem(topology, { detail: health.message })
@@ -67,13 +66,7 @@ function verdictOf(statuses: ReadonlySet<HealthDocument['status']>): string {
   return statuses.has('unknown') || statuses.size === 0 ? '! unknown' : '✓ connected'
 }
 
-/** Undefined if the request has failed, or if a program's own caller lacks the route. */
-async function readHealth(response: Response): Promise<HealthDocument | undefined> {
-  const document = response.ok ? ((await response.json()) as HealthDocument) : undefined
-  return document?.reasons && document
-}
-
-function reply(status: number, content: Html, title: string, refreshMs?: number): Awaited<ReturnType<ExportedRoute>> {
+function reply(status: number, content: Html, title: string, refreshMs?: number): Reply {
   const links = { 'HTTP API': 'openapi.json' }
   return { status, headers: PAGE_HEADERS, body: renderPage({ title, content, links, refreshMs }) }
 }

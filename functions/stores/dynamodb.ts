@@ -23,7 +23,7 @@ import { loadDynamodb } from '../../sources/optional/dynamodb.ts'
 import { createSweep } from './dynamodb-sweep.ts'
 import { BRIEF_ATTEMPTS, RETRY_FRACTION, withRetries } from './retry.ts'
 import { CLOCK, createRowReader, unavailable } from './row.ts'
-import { type OpenStore, STORE_TIMEOUT_MS, type StoreOptions } from './store.ts'
+import { type OpenStore, type StoreOptions } from './store.ts'
 
 type Item = Record<string, AttributeValue>
 type Abort = { abortSignal: AbortSignal }
@@ -44,7 +44,7 @@ const CONFLICT = /^(ConditionalCheckFailed|TransactionCanceled|TransactionConfli
  * with the same codes as the AWS sources, `change` with `store_unavailable`.
  */
 export const openDynamodbStore: OpenStore = async (given) => {
-  const { topology, options, context, timeoutMs = STORE_TIMEOUT_MS } = given
+  const { topology, options, context, timeoutMs } = given
   const { table: TableName = '', ttl: ttlMs } = options
   const { now } = context
   const reader = createRowReader(given)
@@ -150,7 +150,7 @@ export const openDynamodbStore: OpenStore = async (given) => {
   }
 }
 
-function createCall({ options: { region, endpoint }, context, timeoutMs = STORE_TIMEOUT_MS }: StoreOptions): Call {
+function createCall({ options: { region, endpoint }, context, timeoutMs }: StoreOptions): Call {
   const service = createAwsService({ variable: 'DYNAMODB', env: process.env, open, throttledMs: THROTTLED_MS })
   return (request, signal) =>
     service(request, { region, endpoint, timeout: timeoutMs }, { ...context, source: 'registry', signal })

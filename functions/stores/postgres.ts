@@ -10,7 +10,7 @@ import { isTimedOut, withTimeout } from '../../runtime/with-timeout.ts'
 import { connectPostgres, explain, type PostgresConnection } from '../../sources/postgres/connection.ts'
 import { BRIEF_ATTEMPTS, RETRY_FRACTION, withRetries } from './retry.ts'
 import { CLOCK, createRowReader, unavailable } from './row.ts'
-import { type Decide, type OpenStore, type StoreOptions, STORE_TIMEOUT_MS } from './store.ts'
+import { type Decide, type OpenStore, type StoreOptions } from './store.ts'
 
 /** A change that waits for its transaction. */
 interface WaitingChange {
@@ -47,7 +47,7 @@ const NO_RESPONSE = 'Timed out waiting for PostgreSQL. Check that it is reachabl
  * rejects with the codes of the `postgres` source, `change` with `store_unavailable`.
  */
 export const openPostgresStore: OpenStore = async (given) => {
-  const { topology, options, context, timeoutMs = STORE_TIMEOUT_MS } = given
+  const { topology, options, context, timeoutMs } = given
   const { now } = context
   const { ttl: ttlMs } = options
   const reader = createRowReader(given)
@@ -153,7 +153,7 @@ export const openPostgresStore: OpenStore = async (given) => {
   }
 }
 
-function shareConnection({ options: { url = '', caFile }, timeoutMs = STORE_TIMEOUT_MS }: StoreOptions): OnConnection {
+function shareConnection({ options: { url = '', caFile }, timeoutMs }: StoreOptions): OnConnection {
   let connection: PostgresConnection | undefined
   let last: Promise<unknown> = Promise.resolve()
 

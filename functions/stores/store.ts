@@ -1,6 +1,5 @@
 // The interface between the registry and its storage. A store only reads and writes leases atomically. What to write is decided by the `decide`
 // callback, so every store follows the same rules (core/api/lease.ts). test/contract/store-contract.ts checks each implementation.
-import type { Added } from '../../core/common/added.ts'
 import type { Lease, LeaseChange, RegistryClock } from '../../core/api/lease.ts'
 import type { RegistryOptions } from '../../core/sources/registry.ts'
 import type { SourceContext } from '../../sources/source.ts'
@@ -30,11 +29,11 @@ export interface StoreOptions {
   options: RegistryOptions
   /** The clock (in ms since the Unix epoch), the log and the network. */
   context: Pick<SourceContext, 'now' | 'log' | 'fetch'>
-  /** How long a change may take, in ms. A registry always sets it. @default 5000 */
-  timeoutMs?: Added<number>
+  /** How long a change may take, in ms. */
+  timeoutMs: number
 }
 
-/** The default of `timeoutMs`. It equals the client's timeout. */
+/** How long a registry gives its store. It equals the client's timeout. */
 export const STORE_TIMEOUT_MS = 5_000
 
 /** Opens a store. The registry of a topology calls it on first use, and again only if that failed. */

@@ -37,8 +37,8 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
     body: `const dns = { query: 'web.test', basename: 'app', server: url + '/dns-query' }
       const { topologies } = parse(configOf({ dns }, { registry: { store: 'memory' } }))
       const app = createApp({ topologies, auth: 'none', log, loaders: portableSources, stores })
-      await app.request('${PATH}/app@10.0.0.3', { method: 'PUT', body: '{"id":"1"}' })
-      return (await (await app.request('${PATH}')).json()).members.map(({ node }) => node)`,
+      await app.fetch(new Request('http://localhost${PATH}/app@10.0.0.3', { method: 'PUT', body: '{"id":"1"}' }))
+      return (await (await app.fetch(new Request('http://localhost${PATH}'))).json()).members.map(({ node }) => node)`,
     gives: [NODE, 'app@10.0.0.3'],
   },
   'serves with its defaults, and says which are not in a bundle': {
@@ -48,7 +48,7 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
       const ec2 = { region: 'eu-west-1', endpoint: url, basename: 'app', tags: { app: 'web' } }
       const registry = { store: 'postgres', url: url.replace('http', 'postgres') }
       const app = createApp({ ...parse(configOf({ dns }, { ec2 }, { registry })), log, freshWaitMs: 60000 })
-      const { sources } = await (await app.request('${PATH}')).json()
+      const { sources } = await (await app.fetch(new Request('http://localhost${PATH}'))).json()
       return sources.map(({ outcome, error }) => error?.message.replace(/.*config, | }.*/g, '') ?? outcome)`,
     gives: ['complete', 'loaders: portableSources', 'stores'],
   },

@@ -71,7 +71,7 @@ const mine: Source<unknown> = {
 const raw = { topologies: { web: { sources: [{ static: { nodes: [] } }] } } }
 const { topologies } = parseConfig(raw, { file: 'functions.ts', env: {} })
 const app = createApp({ topologies, auth: 'none', log, loaders: { static: async () => mine } })
-const response = await app.request('/v1/topologies/web/members')
+const response = await app.fetch(new Request('http://localhost/v1/topologies/web/members'))
 const { members } = (await response.json()) as { members: unknown }
 
 // With the sources of the package: a static list and a registry.
@@ -83,14 +83,14 @@ const own = createApp({
   loaders: portableSources,
   stores,
 })
-await own.request('/v1/topologies/web/members/app@10.0.0.3', { method: 'PUT', body: '{"id":"1"}' })
-const listed = (await (await own.request('/v1/topologies/web/members')).json()) as { members: { node: string }[] }
+await own.fetch(new Request('http://localhost/v1/topologies/web/members/app@10.0.0.3', { method: 'PUT', body: '{"id":"1"}' }))
+const listed = (await (await own.fetch(new Request('http://localhost/v1/topologies/web/members'))).json()) as { members: { node: string }[] }
 
 // With the defaults, which load the sources that need an optional package only when they are used.
 const ec2 = { region: 'eu-west-1', endpoint: 'http://127.0.0.1:1', basename: 'app', tags: { app: 'web' } }
 const sources = [{ ec2 }, { registry: { store: 'postgres', url: 'postgres://127.0.0.1:1/a' } }]
 const plain = createApp({ ...parseConfig({ topologies: { web: { sources } }, auth: 'none' }), log, freshWaitMs: 60_000 })
-const plan = await plain.request('/v1/topologies/web/plan', { method: 'POST', body: '{"self":"app@10.0.0.1","connected":[]}' })
+const plan = await plain.fetch(new Request('http://localhost/v1/topologies/web/plan', { method: 'POST', body: '{"self":"app@10.0.0.1","connected":[]}' }))
 const missing = [...(await plan.text()).matchAll(/The package (\\S+) is not installed/g)].map(([, name]) => name)
 export const result = { status: response.status, members, listed: listed.members.map(({ node }) => node), missing: [...new Set(missing)].sort() }
 `,

@@ -327,7 +327,8 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
   })
 
   it('of a function that is mounted in a Hono app loads its files, and takes a token', async (t) => {
-    const app = new Hono().route('/discovery', createApp({ ...parseConfig(WITH_AUTH, ORIGIN), log: createFakeLog() }))
+    const discovery = createApp({ ...parseConfig(WITH_AUTH, ORIGIN), basePath: '/discovery', log: createFakeLog() })
+    const app = new Hono().all('/discovery/*', (c) => discovery.fetch(c.req.raw))
     const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false })
     const untilTheEnd = { after: (stop) => servers.push(stop) }
     const { url } = await serveLoopback(untilTheEnd, (request, response) => void listener(request, response))

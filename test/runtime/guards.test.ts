@@ -11,6 +11,7 @@ import { createFakeMesh } from '../support/fakes.ts'
 import { freePort } from '../support/free-ports.ts'
 import { createMemoryLog } from '../support/scripted.ts'
 import { until } from '../support/until.ts'
+import { withRequest } from '../support/request.ts'
 
 const [SELF, PEER] = ['a@127.0.0.1', 'b@127.0.0.1']
 const topologies = { web: { sources: [{ static: { nodes: [SELF, PEER] } }] } }
@@ -29,7 +30,7 @@ async function connectsPeer(t, seams, change = {}) {
 const ENTRIES = {
   createAgent: (t, log) => connectsPeer(t, { log }),
   async createApp(_t, log) {
-    assert.equal((await createApp({ ...config, log }).request('/v1/topologies/web/members')).status, 200)
+    assert.equal((await withRequest(createApp({ ...config, log })).request('/v1/topologies/web/members')).status, 200)
   },
   async serve(_t, log) {
     await (await serve({ config, log, port: await freePort() })).close()

@@ -2,6 +2,7 @@ import { parseConfig } from '../../core/config/config.ts'
 import { createApp } from '../../functions/index.ts'
 import { createFakeLog, looking } from '../support/fakes.ts'
 import { SELF } from './situations.ts'
+import { withRequest } from '../support/request.ts'
 
 const PATH = '/v1/topologies/web'
 
@@ -9,12 +10,14 @@ const PATH = '/v1/topologies/web'
 export function createFunction({ minPeers }) {
   const web = { sources: [{ dns: { query: 'app.test', basename: 'app' } }], policy: { minPeers } }
   let current = { now: 0 }
-  const app = createApp({
-    ...parseConfig({ auth: 'none', topologies: { web } }),
-    loaders: { dns: async () => looking(async () => current.observation) },
-    now: () => current.now,
-    log: createFakeLog(),
-  })
+  const app = withRequest(
+    createApp({
+      ...parseConfig({ auth: 'none', topologies: { web } }),
+      loaders: { dns: async () => looking(async () => current.observation) },
+      now: () => current.now,
+      log: createFakeLog(),
+    }),
+  )
 
   async function plan(tick, body: string): Promise<string> {
     current = tick

@@ -6,6 +6,7 @@ import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { createHttpSource } from '../../../sources/http.ts'
 import { staticSource } from '../../../sources/static.ts'
 import { complete, createMemoryLog, createScripted, topologiesOf } from '../../support/scripted.ts'
+import { withRequest } from '../../support/request.ts'
 
 const WEB = '/v1/topologies/web'
 const TEXT = { accept: 'text/plain' }
@@ -24,16 +25,18 @@ function setUp(t: TestContext, sources: readonly object[], options: Partial<AppO
   t.mock.timers.enable({ apis: ['setTimeout', 'Date'], now: Date.UTC(2026, 0, 1) })
   const log = createMemoryLog()
   const api = { respond: hang as () => Promise<Response> }
-  const app = createApp({
-    topologies: topologiesOf({ web: { sources } }),
-    auth: 'none',
-    loaders: { static: async () => staticSource, http: async () => createHttpSource() },
-    stores: { memory: openMemoryStore },
-    transports: { fetch: () => api.respond() },
-    routes: { ...pageRoutes, '/readyz': readiness },
-    log,
-    ...options,
-  })
+  const app = withRequest(
+    createApp({
+      topologies: topologiesOf({ web: { sources } }),
+      auth: 'none',
+      loaders: { static: async () => staticSource, http: async () => createHttpSource() },
+      stores: { memory: openMemoryStore },
+      transports: { fetch: () => api.respond() },
+      routes: { ...pageRoutes, '/readyz': readiness },
+      log,
+      ...options,
+    }),
+  )
 
   /** Moves the time in one jump, as a process sees it after a freeze. */
   async function jump(ms: number): Promise<void> {

@@ -7,6 +7,7 @@ import { createHandler } from '../../../functions/lambda-host.ts'
 import { serve } from '../../../functions/node.ts'
 import { serveSigningProxy } from '../../support/loopback.ts'
 import { createMemoryLog, topologiesOf } from '../../support/scripted.ts'
+import { withRequest } from '../../support/request.ts'
 
 const MEMBERS = '/v1/topologies/web/members'
 const TOKEN = 'the-token-of-this-test'
@@ -24,7 +25,9 @@ function appOf({ registry = { store: 'memory' }, ...options } = {}) {
   const routes = { ...pageRoutes, '/openapi.json': description }
   return {
     log,
-    app: createApp({ topologies, auth: 'none', loaders: portableSources, stores, routes, log, ...options }),
+    app: withRequest(
+      createApp({ topologies, auth: 'none', loaders: portableSources, stores, routes, log, ...options }),
+    ),
   }
 }
 

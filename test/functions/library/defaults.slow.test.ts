@@ -6,6 +6,7 @@ import { defaultStores } from '../../../functions/library/defaults.ts'
 import { createMemoryLog } from '../../support/scripted.ts'
 import { certificateFiles, serveTls, withoutTls } from '../../support/tls-servers.ts'
 import { HANG_MS } from '../../support/until.ts'
+import { withRequest } from '../../support/request.ts'
 
 const MEMBERS = '/v1/topologies/web/members'
 const topologies = { web: { sources: [{ static: { nodes: ['app@10.0.0.1'] } }, { registry: { store: 'memory' } }] } }
@@ -13,7 +14,7 @@ const configAt = (level) => parseConfig({ topologies, auth: 'none', log: { level
 
 describe('createApp with only a config', () => {
   it('serves its sources, a registry, the page and the description', async () => {
-    const app = createApp(configAt('silent'))
+    const app = withRequest(createApp(configAt('silent')))
     await app.request(`${MEMBERS}/app@10.0.0.2`, { method: 'PUT', body: '{"id":"1"}' })
     const { members } = await (await app.request(MEMBERS)).json()
     assert.deepEqual(
@@ -29,9 +30,9 @@ describe('createApp with only a config', () => {
 
   it("logs to the console at the config's level", async (t) => {
     const { mock } = t.mock.method(console, 'info', () => undefined)
-    await createApp(configAt('warn')).request('/healthz')
+    await withRequest(createApp(configAt('warn'))).request('/healthz')
     assert.equal(mock.callCount(), 0)
-    await createApp(configAt('info')).request('/healthz')
+    await withRequest(createApp(configAt('info'))).request('/healthz')
     assert.equal(JSON.parse(mock.calls[0].arguments[0]).path, '/healthz')
   })
 
@@ -39,7 +40,9 @@ describe('createApp with only a config', () => {
     const { url } = await serveTls(t, 'good', (_request, response) => response.end('[{"name":"app@10.0.0.1"}]'))
     const http = { url, caFile: certificateFiles().ca, node: '{name}', timeout: HANG_MS }
     const config = parseConfig({ topologies: { web: { sources: [{ http }] } }, auth: 'none', log: { level: 'silent' } })
-    const { members } = await (await createApp({ ...config, freshWaitMs: HANG_MS }).request(MEMBERS)).json()
+    const { members } = await (
+      await withRequest(createApp({ ...config, freshWaitMs: HANG_MS })).request(MEMBERS)
+    ).json()
     assert.deepEqual(members, [{ node: 'app@10.0.0.1', status: 'up' }])
   })
 
@@ -48,7 +51,9 @@ describe('createApp with only a config', () => {
   })
 
   it('refuses every caller if the config has no auth', async () => {
-    const response = await createApp(parseConfig({ topologies, log: { level: 'silent' } })).request(MEMBERS)
+    const response = await withRequest(createApp(parseConfig({ topologies, log: { level: 'silent' } }))).request(
+      MEMBERS,
+    )
     assert.equal((await response.json()).code, 'auth_not_configured')
   })
 })
@@ -57,21 +62,25 @@ describe('createApp with options', () => {
   it('uses a logger that has a level, as pino does', async () => {
     const log = { level: 'silent', debug() {}, warn() {}, error() {}, info: (fields) => paths.push(fields.path) }
     const paths = []
-    await createApp({ ...configAt('silent'), log }).request('/healthz')
+    await withRequest(createApp({ ...configAt('silent'), log })).request('/healthz')
     assert.deepEqual(paths, ['/healthz'])
   })
 
-  it('leaves / to a program that passes its own loaders', async () => {
-    const app = createApp({ ...configAt('silent'), loaders: portableSources })
-    app.get('/', (c) => c.text('mine'))
-    assert.equal(await (await app.request('/')).text(), 'mine')
+  it('has the page and the description also with loaders', async () => {
+    const app = withRequest(createApp({ ...configAt('silent'), loaders: portableSources }))
+    for (const path of ['/', '/openapi.json']) assert.equal((await app.request(path)).status, 200, path)
   })
 })
 
-for (const create of [createMinimalApp, createReadOnlyApp]) {
+for (const create of [createApp, createMinimalApp, createReadOnlyApp]) {
+  it(`${create.name} refuses admit, instead of running without that guard`, () => {
+    const options = { ...configAt('silent'), loaders: portableSources, stores, admit: () => assert.fail('refused') }
+    assert.throws(() => create(options), { code: 'config', message: /admit.*guard/ })
+  })
+
   it(`${create.name} takes a parsed config with loaders`, async () => {
     const config = parseConfig({ topologies: { web: { sources: ['none'] } }, log: { level: 'silent' } })
-    assert.equal((await create({ ...config, loaders: {} }).request('/healthz')).status, 200)
+    assert.equal((await withRequest(create({ ...config, loaders: {} })).request('/healthz')).status, 200)
   })
 }
 

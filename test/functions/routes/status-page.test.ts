@@ -176,7 +176,7 @@ test('a refused request for the members shows its own error, and not the health'
   const app = await functionOf({ count: 3 })
   const refusal = () => Response.json({ code: 'rate_limited', detail: 'Too many requests.' }, { status: 429 })
   const get = async (path: string) => (path.includes('/members') ? refusal() : await app.request(path))
-  const { body } = await statusPage([], { authorization: undefined, get })
+  const { body } = await statusPage([], { request: new Request('http://localhost/'), authorization: undefined, get })
   assert.match(body, /class="bad">Too many requests/)
 })
 
