@@ -1,5 +1,5 @@
 // npm run set-version -- 1.2.3
-// Sets the version of the package, the Erlang client and the images. Remarks such as "before 0.5.0" stay as they are.
+// Sets the version of the package, the Erlang client and the images.
 import { readFileSync, writeFileSync } from 'node:fs'
 
 const CLIENT = 'clients/erlang/rollcall'

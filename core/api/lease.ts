@@ -47,10 +47,10 @@ export interface Claim {
 
 /** What a store keeps about one node, as plain JSON. */
 export interface Lease {
-  /** The name of the token that registered the node. Absent in leases of older versions. */
+  /** The name of the token that registered the node. A stored lease may lack it. */
   readonly by?: string | undefined
   readonly member: Member & { readonly id: string }
-  /** When this incarnation registered, in ms since the Unix epoch. Absent in leases of older versions. */
+  /** When this incarnation registered, in ms since the Unix epoch. A stored lease may lack it. */
   readonly since?: number | undefined
   readonly ttlMs: number
   /** When the lease expires, on the registry's clock at the time of the write: see {@link RegistryClock}. */
@@ -61,13 +61,13 @@ export interface Lease {
   readonly left?: true
   /** The last report of this incarnation. It is not part of `member`, so it changes no list and no revision. */
   readonly report?: StoredReport | undefined
-  /** As in the last claim. Versions before 0.6.0 ignore it. */
+  /** As in the last claim. */
   readonly connectionless?: true | undefined
-  /** As in the last claim. Versions before 0.7.0 ignore it. */
+  /** As in the last claim. */
   readonly gateway?: true | undefined
-  /** Present while more than one id has recently registered under this name. Versions before 0.5.0 ignore it. */
+  /** Present while more than one id has recently registered under this name. */
   readonly claimants?: readonly Claimant[] | undefined
-  /** The worker processes under this name, oldest first: see workers.ts. Versions before 0.7.0 ignore it. */
+  /** The worker processes under this name, oldest first: see workers.ts. */
   readonly workers?: readonly Worker[] | undefined
 }
 

@@ -42,7 +42,7 @@ export const DUPLICATE_ADVICE =
 // How long an old node may run beside its replacement. A listed node may take as long to stop (gaps.ts).
 const DEPLOY_MS = 60_000
 const MAX_CLAIMANTS = 8
-// The ids of `rollcall once` and `cron.sh`. Since 0.4.0, they end with the node's incarnation.
+// The ids of `rollcall once` and `cron.sh`. They end with the node's incarnation, if the job knows it.
 const JOB_ID = /^((?:once|cron)-?)\d*$/
 
 /** The claimants whose TTL has not passed. The clock may have been set back. */

@@ -140,7 +140,7 @@ function plain(text: string, maxLength = MAX_TEXT_LENGTH): string {
   return text.slice(0, maxLength).replace(/[^ -~]/g, '?')
 }
 
-/** Gives the untrusted report of a node before 0.5.0 the time at which its request arrived. */
+/** Gives an untrusted report that lacks `sentAt` the time at which its request arrived. */
 export function withSentAt(given: unknown, arrivedAt: number): unknown {
   // Only a map has a version.
   return (given as HealthReport | undefined)?.version === undefined

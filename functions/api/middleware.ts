@@ -6,7 +6,6 @@ import type { RequestContext } from './context.ts'
 import { NOT_CONNECTED_STATUS } from './strict.ts'
 import { corsHeaders, PREFLIGHT } from '../http/cors.ts'
 import { missingTokenHeader } from '../http/credentials.ts'
-import { withoutHttpcRetry } from '../http/httpc-client.ts'
 import { problemReply, type Reply } from '../http/problem.ts'
 import type { SocketBindings } from '../live/sockets.ts'
 import type { Compress } from '../cache/snapshot.ts'
@@ -60,8 +59,7 @@ export function createMiddleware({ log, now, cors, compress, guard, onResponse }
 
     function send(outgoing: Outgoing): Response {
       // A Response is from the owner of the topology or opens a socket, and is already logged.
-      const response = outgoing instanceof Response ? outgoing : respond(outgoing)
-      return withoutHttpcRetry(c.req.raw, response)
+      return outgoing instanceof Response ? outgoing : respond(outgoing)
     }
 
     function respond({ status, headers, body }: Reply): Response {

@@ -85,7 +85,7 @@ function indexOf(cache: TopologyCache, { dated }: NodePlanParts): ListIndex {
 
 function topologyFor({ self, isText }: PlanRequest, cache: TopologyCache, isOutside: boolean): PlanTopology {
   const { config, sources } = cache
-  // Scripts and the Erlang client read the text, and older copies of the cron script put its names into Elixir code.
+  // The Erlang client and scripts read the text, and a script may put its names into a command.
   const textNames = isErlangName(self) ? 'erlang' : 'shell-safe'
   return {
     ...config,

@@ -324,8 +324,6 @@ function registered(description: string): object {
     description,
     headers: {
       ...AGES,
-      ETag: { ...ETag, description: 'The ETag of the member list, if the response has the whole list.' },
-      'Content-Location': { description: 'The path of the member list.', schema: { type: 'string' } },
       'Preference-Applied': { schema: { const: 'return=representation' } },
       'Rollcall-Live': { description: 'The member may open a WebSocket.', schema: { const: 'yes' } },
     },

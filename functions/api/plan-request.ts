@@ -3,7 +3,6 @@ import { nodeNameSchema } from '../../core/model/member-schema.ts'
 import { isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { type State } from '../../core/plan/state.ts'
 import { parseStateWith, stateSchema } from '../../core/plan/state-schema.ts'
-import { isHttpcClient } from '../http/httpc-client.ts'
 import { MAX_BODY_BYTES, readJsonBody } from '../http/json-body.ts'
 import { problem } from '../http/problem.ts'
 import { preferredReturn, type RequestContext } from './context.ts'
@@ -57,11 +56,7 @@ export async function readPlanRequest(
   c: RequestContext,
   waitInQueue: (bytes: number) => Promise<void>,
 ): Promise<PlanRequest> {
-  const request = c.req.raw
   const shortcuts = c.env?.shortcuts
-  // These clients send gzip as JSON, which a Lambda function URL garbles each time. After `bad_state` they drop their
-  // state, so the next body may be too small to compress. A plan without a state disconnects no node.
-  const corruptGzipCode = isHttpcClient(request) ? 'bad_state' : 'bad_body'
   const {
     self,
     connected,
@@ -69,7 +64,7 @@ export async function readPlanRequest(
     farewells,
     state,
     report,
-  } = await readJsonBody(request, { waitInQueue, shortcuts, corruptGzipCode, ...BODY })
+  } = await readJsonBody(c.req.raw, { waitInQueue, shortcuts, ...BODY })
   const known = parseStateWith(shortcuts?.compile(stateSchema) ?? stateSchema, state)
   if (known === undefined && state !== undefined && state !== null) {
     throw problem('bad_state', 'The state is not from an earlier plan. Send the next request without it.')

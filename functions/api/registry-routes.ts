@@ -66,7 +66,6 @@ const idSchema = z
 export const registrationSchema = z.object({
   id: idSchema,
   ttlMs: z.optional(z.number().check(z.gt(0))),
-  /** A function before 0.5.0 refuses `replaced`, and so never takes it for a claim to the lease. */
   status: z.optional(z.enum(['up', 'leaving', 'replaced'])),
   address: memberSchema.shape.address,
   meta: memberSchema.shape.meta,
@@ -123,7 +122,7 @@ export function createRegistryRoutes(parts: RegistryParts) {
     const grant = await awaitWrite(cache, registry.id, write(registry))
     const { ttlMs } = grant
     const isText = prefersText(c.req.header('accept'))
-    // Clients before 0.5.0 accept only this one line. It needs no source.
+    // A caller that wants no revision need not wait for the sources.
     if (isText && c.req.query('revision') !== 'true') return ok(lineOf('ttl', String(ttlMs)), { ...UNCACHED, ...PLAIN })
     await refreshed(c, cache, { spentMs: Math.max(0, now() - startedAt) })
     if (isText) return leaseWithRevision(grant, cache)
@@ -137,7 +136,7 @@ export function createRegistryRoutes(parts: RegistryParts) {
 
   /** The grant with the members, or with only their changes if this instance knows the revision in `?since=`. */
   function withMembers(c: RequestContext, cache: TopologyCache, grant: Grant): Reply {
-    const { snapshot, time, headers } = current(cache)
+    const { snapshot, time } = current(cache)
     const applied = {
       ...UNCACHED,
       'Preference-Applied': 'return=representation',
@@ -145,10 +144,7 @@ export function createRegistryRoutes(parts: RegistryParts) {
     }
     const changes = changeLogs.get(cache.topology)?.render(snapshot, c.req.query('since'), time)
     if (changes !== undefined) return ok(withFields(grant, changes), applied)
-    // The ETag belongs to the member list, which has another URL: RFC 9110, section 8.7. Clients of the first release
-    // use it for long polling.
-    const location = new URL('.', c.req.url).pathname.slice(0, -1)
-    return ok(withFields(grant, snapshot.render(time)), { ...headers, ...applied, 'Content-Location': location })
+    return ok(withFields(grant, snapshot.render(time)), { ...agesOf(snapshot, time), ...applied })
   }
 
   return {

@@ -29,8 +29,7 @@ function workingDigestOf({ sources }: TopologyCache, snapshot: MembersSnapshot):
 /** Omits the options of the sources, which may have secrets. */
 function hashOf({ config, sources }: TopologyCache, digest: bigint): string {
   const { intervalMs, policy, mesh, hosts, allow, groupBy } = config
-  // Without `groupBy`, the revision is the same as on an instance of an earlier release.
-  const rules = [intervalMs, policy, mesh, hosts, allow, ...(groupBy ? [groupBy] : [])]
+  const rules = [intervalMs, policy, mesh, hosts, allow, groupBy]
   return hash64(JSON.stringify([String(digest), sources.map(summaryOf), ...rules]))
 }
 

@@ -3,7 +3,7 @@ import * as z from 'zod/mini'
 import { parseJson } from '../../core/common/json.ts'
 import { expectation, sentenceAt } from '../../core/schema/errors.ts'
 import { readBody } from '../../runtime/http/body.ts'
-import { problem, type ProblemCode } from './problem.ts'
+import { problem } from './problem.ts'
 
 /** A host's fast paths for reading bodies. The results are the same without them. */
 export interface BodyShortcuts {
@@ -26,8 +26,6 @@ export interface JsonBodyOptions<Parsed> {
   waitInQueue?: ((bytes: number) => Promise<void>) | undefined
   /** @default none */
   shortcuts?: BodyShortcuts | undefined
-  /** The error code for a body that cannot be decompressed. @default 'bad_body' */
-  corruptGzipCode?: ProblemCode
 }
 
 /** The size limit of any request body. The connections and the state of 10,000 members with long names take 2.3 MB. */
@@ -47,7 +45,7 @@ const UTF8 = new TextDecoder()
  * `body_too_large` or `bad_body`, and what `waitInQueue` throws.
  */
 export async function readJsonBody<Parsed>(request: Request, options: JsonBodyOptions<Parsed>): Promise<Parsed> {
-  const { shape, maxBytes, without, schema, waitInQueue, shortcuts, corruptGzipCode = 'bad_body' } = options
+  const { shape, maxBytes, without, schema, waitInQueue, shortcuts } = options
   const refuse = (reason: string): never => {
     throw problem('bad_body', `Invalid request body: ${reason}. Send ${shape}.`)
   }
@@ -58,7 +56,7 @@ export async function readJsonBody<Parsed>(request: Request, options: JsonBodyOp
   // RFC 9110, section 8.4.1.
   const isGzip = /^(x-)?gzip$/i.test(request.headers.get('content-encoding') ?? '')
   const bytes = await readBytes(request, isGzip, options).catch(() => {
-    if (isGzip) throw problem(corruptGzipCode, CORRUPT_GZIP)
+    if (isGzip) throw problem('bad_body', CORRUPT_GZIP)
     return refuse('the connection closed before its end')
   })
   if (bytes === undefined) throw tooLarge(without?.maxBytes ?? maxBytes)

@@ -55,7 +55,7 @@ export function createExpiries({ now, saved, confirmed }: ExpiriesOptions): Expi
   function enter(node: string, next: Expiry): void {
     known().set(node, next)
     if (next.phase === 'returned') return saved?.set(KEY + node, undefined, 0)
-    // Versions before 0.7.0 read this number too.
+    // The stored format has only `expiresAt` for a confirmed expiry.
     saved?.set(KEY + node, next.phase === 'confirmed' ? next.expiresAt : next, SAVED_TTLS * next.ttlMs)
   }
 

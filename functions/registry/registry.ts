@@ -228,7 +228,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     },
 
     async claim({ report, ...registration }, maxNodes) {
-      // A node before 0.5.0 sends no time, and the store may take its claims in another order.
+      // `sentAt` is optional, and the store may take a node's claims in another order.
       const given = { ...registration, report: report && { sentAt: now(), ...report } }
       await reserveQuota(memberOf(given), { by: given.by, maxNodes })
       try {

@@ -13,7 +13,7 @@ const BATCH_SIZE = 25
 const WAIT_MS = 50
 // The pause after a failure leaves a throttled table's capacity to the renewals.
 const FAILED_MS = 60_000
-// A role from before 0.6.0 lacks the permission until someone updates it.
+// A role without `DeleteItem` stays so until someone updates it.
 const FORBIDDEN_MS = 3_600_000
 const FORBIDDEN = 'cannot delete former nodes, so reads cost more: allow dynamodb:DeleteItem, or redeploy the stack'
 

@@ -1,9 +1,6 @@
 // Spares a busy store the row of each renewal. It writes a *long row*, whose lease lasts many TTLs, and keeps the
 // renewals in memory. The stored clock stays within a tenth of a TTL of the last renewal, so after a restart each long
 // row counts as renewed at that time. Invariant: a restart may lengthen a lease by about a TTL, and never shortens one.
-//
-// Versions before 0.7.0 take a long row for an ordinary lease. Its `ttlMs` is not the one that they grant, so they
-// overwrite it at the node's first renewal, and do not skip that as redundant.
 import type { Lease, RegistryClock } from '../../core/api/lease.ts'
 import { isAtRest } from '../../core/health/report.ts'
 
@@ -17,7 +14,7 @@ export interface StoredClock {
   readonly ttlMs: number
 }
 
-// After a rollback, a node that has just died stays listed for this many TTLs.
+// A node that keeps renewing gets a new row after this many TTLs.
 const LONG_TTLS = 20
 
 /** Whether a lease differs from the one before only in its times. */

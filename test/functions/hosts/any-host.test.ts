@@ -35,9 +35,9 @@ describe('an app with a base path', () => {
   for (const basePath of ['/a/rollcall', 'a/rollcall', '/a/rollcall/']) {
     it(`has its API below ${basePath}`, async () => {
       const { app } = appOf({ basePath })
-      const put = { method: 'PUT', body: '{"id":"1"}', headers: { prefer: 'return=representation' } }
+      const put = { method: 'PUT', body: '{"id":"1"}' }
       const response = await app.request(`/a/rollcall${MEMBERS}/app@10.0.0.1`, put)
-      assert.equal(response.headers.get('content-location'), `/a/rollcall${MEMBERS}`)
+      assert.equal(response.status, 200)
       const client = createClient({
         url: 'http://host/a/rollcall',
         topology: 'web',
