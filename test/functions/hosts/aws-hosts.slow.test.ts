@@ -190,7 +190,7 @@ describe('a host', { timeout: 600_000 }, () => {
   })
 
   for (const [name, host] of [
-    ['the function on Lambda', 'functions/lambda.ts'],
+    ['the function on Lambda', 'test/peers/aws/handler.ts'],
     ['an agent', 'agent/plugins/open.ts'],
     ['the command line', 'agent/config/read.ts'],
   ] as const) {

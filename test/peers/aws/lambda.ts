@@ -66,7 +66,7 @@ export async function startLambda(
 async function bundleFunction(): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), 'rollcall-lambda-'))
   process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
-  await bundle(directory, fileURLToPath(new URL('../../../functions/lambda.ts', import.meta.url)))
+  await bundle(directory, fileURLToPath(new URL('handler.ts', import.meta.url)))
   return directory
 }
 
