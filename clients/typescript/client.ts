@@ -1,11 +1,10 @@
 // The client of the discovery function's HTTP API, for any runtime with `fetch`. It remembers the last member list and revalidates it with its ETag,
 // supports long polling, and retries transient failures with backoff. The agent's `function` source is built on it.
 import type * as z from 'zod/mini'
-import type { Added } from '../../core/common/added.ts'
 import type { DuplicateNotice } from '../../core/health/claimants.ts'
 import type { HealthReport } from '../../core/health/report.ts'
 import type { Member } from '../../core/model/member.ts'
-import { MAX_REGISTRATION_BYTES, MAX_WAIT_MS } from '../../core/api/limits.ts'
+import { MAX_WAIT_MS } from '../../core/api/limits.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import {
   type HealthDocument,
@@ -63,8 +62,6 @@ export interface Listing extends Omit<MembersDocument, 'members'> {
   readonly members: Member[]
   /** Set if an entry could not be read, so there may be more members. */
   readonly warning?: string
-  /** @deprecated It is `warning`. */
-  readonly flaw?: string
   readonly asked: Asked
   /** False if the host has no long polling, and responds at once. */
   readonly waits: boolean
@@ -103,7 +100,7 @@ export interface Registered {
   /** For a node that is `draining`: whether it may stop, because no member still calls it. */
   readonly drained?: boolean | undefined
   /** Set if another running node has this name. */
-  readonly duplicate?: Added<DuplicateNotice>
+  readonly duplicate?: DuplicateNotice | undefined
 }
 
 /** The response of `plan`. */
@@ -131,11 +128,8 @@ export interface Client {
   register(registration: Registration, options?: RegisterOptions): Promise<Registered>
   /** Deregisters a node. Others then see it as `leaving`. Rejects with `replaced` if another start of the node holds the lease. */
   leave(registration: Pick<Registration, 'node' | 'id'>, options?: RequestOptions): Promise<Registered>
-  /**
-   * Returns a {@link HealthDocument}: whether the members are connected to each other. A function before 0.4.0 has no
-   * such route, so the call rejects with `not_found`.
-   */
-  health?: Added<(options?: RequestOptions) => Promise<HealthDocument>>
+  /** Returns whether the members are connected to each other. */
+  health(options?: RequestOptions): Promise<HealthDocument>
 }
 
 /** The last listing, and its ETag. */
@@ -207,9 +201,9 @@ export function createClient(options: ClientOptions): Client {
       // A listing with a warning lacks an entry of its revision.
       const base = given?.warning === undefined ? given : undefined
       const query = base ? `?since=${encodeURIComponent(base.revision)}` : ''
-      const response = await call({ method: 'PUT', path, query, headers, body: registrationBody(registration) }, rest)
+      const response = await call({ method: 'PUT', path, query, headers, body: JSON.stringify(registration) }, rest)
       const { since, gone, ...registered } = parsed(response, registeredDocumentSchema)
-      // An older function ignores the preference.
+      // The function ignores the preference of a token that lacks the `read` scope.
       if (!wanted || response.headers.get('preference-applied') !== 'return=representation') return registered
       if (since === undefined) return { ...registered, listing: read(response) }
       if (since !== base?.revision) throw notADocument(response, 'since')
@@ -224,20 +218,10 @@ export function createClient(options: ClientOptions): Client {
       return parsed(await call({ method: 'DELETE', path, query }, rest), registeredDocumentSchema)
     },
 
-    async health(rest: RequestOptions = {}) {
+    async health(rest = {}) {
       return parsed(await call({ path: `${base}/health` }, rest), healthDocumentSchema)
     },
   }
-}
-
-/** Shortens the report until the body fits. Before 0.4.0, a function's limit covers the report too. */
-function registrationBody(registration: Omit<Registration, 'node'>): string {
-  const { report, ...rest } = registration
-  const body = JSON.stringify(registration)
-  if (report === undefined || new TextEncoder().encode(body).length <= MAX_REGISTRATION_BYTES) return body
-  const { missing = [] } = report
-  const half = missing.slice(0, missing.length / 2)
-  return registrationBody(missing.length === 0 ? rest : { ...rest, report: { ...report, missing: half } })
 }
 
 /** Returns the known listing with its new age, after a response without a body. */

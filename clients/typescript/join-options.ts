@@ -14,8 +14,11 @@ export interface JoinOptions extends Pick<CallerOptions, 'token' | 'readToken' |
   /** The base URL of the discovery function. Without it, the service runs alone. */
   readonly url?: string | undefined
   readonly topology: string
-  /** Where the other services reach this one. With a `url`, both fields are required. */
-  readonly address: { readonly host: string | undefined; readonly port: number | string | undefined }
+  /**
+   * Where the other services reach this one. With a `url`, both fields are required. `null` makes the service a
+   * gateway, which gets the list and is in none.
+   */
+  readonly address: { readonly host: string | undefined; readonly port: number | string | undefined } | null
   /** A unique name. Without an `@`, the host is appended. @default `service-<port>@<host>` */
   readonly name?: string | undefined
   /** What the others should know about this service, such as its zone. */
@@ -31,11 +34,6 @@ export interface JoinOptions extends Pick<CallerOptions, 'token' | 'readToken' |
   readonly log?: Log | undefined
 }
 
-/** The options of a service or of a gateway. {@link JoinOptions} has no `null`, because programs read its `address`. */
-export interface AnyJoinOptions extends Omit<JoinOptions, 'address'> {
-  readonly address: JoinOptions['address'] | null
-}
-
 /** What a service registers about itself. A gateway has no address. */
 export interface Identity extends Omit<Peer, 'address'> {
   readonly address: Peer['address'] | undefined
@@ -46,12 +44,12 @@ const BASE_URL = /^https?:\/\/[^/@?#]+(\/[^?#]*)?$/i
 const KNOWN_OPTION = /^(url|token|readToken|topology|address|name|meta|onChange|live|log|fetch|clock)$/
 
 /** The keys that are not options of `join`. */
-export function unknownOptionsOf(options: AnyJoinOptions): string[] {
+export function unknownOptionsOf(options: JoinOptions): string[] {
   return Object.keys(options).filter((key) => !KNOWN_OPTION.test(key))
 }
 
 /** Returns the options of the client, or undefined without a `url`. Throws `config` if one can never work. */
-export function clientOptionsOf(options: AnyJoinOptions): ClientOptions | undefined {
+export function clientOptionsOf(options: JoinOptions): ClientOptions | undefined {
   const url = trimmed(options.url)
   if (url === '') return undefined
   if (!BASE_URL.test(url) || !URL.canParse(url)) {
@@ -67,7 +65,7 @@ export function clientOptionsOf(options: AnyJoinOptions): ClientOptions | undefi
 }
 
 /** Returns what the service registers about itself. Throws `config` if an option can never work. */
-export function identityOf(options: AnyJoinOptions): Identity {
+export function identityOf(options: JoinOptions): Identity {
   const address = options.address === null ? undefined : addressOf(options.address)
   const chosen = trimmed(options.name) || (address ? `service-${address.port}` : 'gateway')
   // A gateway has no host to make its name unique. RFC 6761 reserves this domain, so it can be nobody's.
@@ -87,7 +85,7 @@ function addressOf(given: JoinOptions['address'] | undefined): Peer['address'] {
   return { host, port }
 }
 
-function metaOf({ meta = {} }: AnyJoinOptions): Peer['meta'] {
+function metaOf({ meta = {} }: JoinOptions): Peer['meta'] {
   const { data, error } = ownMetaSchema.safeParse(meta)
   if (error === undefined) return data
   const key = error.issues[0]?.path[0]

@@ -1,7 +1,6 @@
 // `join` keeps a JavaScript service registered, and its list of peers current. The lease keeper (lease.ts) decides when
 // to renew. Each renewal returns what has changed, and with `live`, live.ts brings the changes in between. peer-view.ts
 // applies them to the list, and drain.ts decides when the service may stop.
-import type { Added } from '../../core/common/added.ts'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { printable } from '../../core/common/excerpt.ts'
 import { MAX_REGISTRATION_BYTES } from '../../core/api/limits.ts'
@@ -21,7 +20,7 @@ import { workerGroupOf } from './worker-group.ts'
 /** A service's view of its cluster. */
 export interface Cluster {
   /** This service as its peers list it. It never changes. Undefined without a `url`, and for a gateway. */
-  readonly self?: Peer | undefined
+  readonly self: Peer | undefined
   /** The other services that are up, sorted by name. Each change replaces the array. */
   readonly peers: readonly Peer[]
   /** Why `peers` may be out of date: the last request, or a source of the discovery function, has failed. */
@@ -30,7 +29,7 @@ export interface Cluster {
    * Tells the others that the service stops, waits until they know, and leaves. `peers` stays current until then.
    * Takes about a second if all are live, and otherwise 18 s by default. Never rejects.
    */
-  readonly drain?: Added<() => Promise<void>>
+  readonly drain: () => Promise<void>
   /** Deregisters the service, and stops updating `peers`. Takes at most 2 s, and never rejects. */
   readonly leave: () => Promise<void>
 }
@@ -40,10 +39,6 @@ const START_MS = 5_000
 // A timer may fire late, and `leave` promises 2 s.
 const LEAVE_MS = 1_900
 
-// A function before 0.7.0 ignores `gateway`. It lists a member that is leaving, but neither counts nor dials it.
-const GATEWAY = { gateway: true, status: 'leaving' } as const
-
-// A function before 0.7.0 ignores `draining`, and never confirms it.
 const DRAINING = { draining: true, status: 'leaving' } as const
 
 const CONSOLE_LOG: Log = { debug() {}, info: print, warn: print, error: print }
@@ -57,15 +52,7 @@ const CONSOLE_LOG: Log = { debug() {}, info: print, warn: print, error: print }
  * cluster.peers // [{ name: 'service-3000@10.0.0.6', address: { host: '10.0.0.6', port: 3000 }, meta: {} }]
  * await cluster.drain()
  */
-// A call gets the default of `Address`, so it may pass `null`. A wrapper with the type `typeof join` gets the
-// constraint, so one that was written for 0.6.0 can still read `options.address.host`. The signature has only
-// exported names, because a wrapper's declarations must be able to repeat it.
-export async function join<Address extends JoinOptions['address'] = Added<null>>(
-  options: Omit<JoinOptions, 'address'> & {
-    /** Where the other services reach this one. `null` makes it a gateway, which gets the list and is in none. */
-    readonly address: JoinOptions['address'] | null
-  } & { readonly address: NoInfer<Address> },
-): Promise<Cluster> {
+export async function join(options: JoinOptions): Promise<Cluster> {
   const { onChange } = options
   const isLive = options.live === true
   const log = guardLog(options.log ?? CONSOLE_LOG)
@@ -88,7 +75,11 @@ export async function join<Address extends JoinOptions['address'] = Added<null>>
   // The lease keeper retries a renewal itself, but not the leave notice.
   const client = createClient({ ...clientOptions, ...(live && { fetch: live.fetch }), clock, retries: 0 })
   const leaveClient = createClient({ ...clientOptions, clock })
-  const traits = { connectionless: true, workerGroup: workerGroupOf(address), ...(address === undefined && GATEWAY) }
+  const traits = {
+    connectionless: true,
+    workerGroup: workerGroupOf(address),
+    ...(address === undefined && { gateway: true }),
+  }
   warnIfTooLarge({ id, address, meta, ...traits }, log)
   const lease = createLeaseKeeper({
     client: { register, leave: (own, rest) => leaveClient.leave(own, rest) },

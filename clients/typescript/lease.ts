@@ -68,8 +68,8 @@ export const ONCE = 'once'
 
 // The default of a registry. It is used until the registry has granted a lease.
 const TTL_MS = 30_000
-// When to renew, as fractions of the TTL since the start of the last call. An earlier renewal has no effect on an older registry, which writes
-// nothing while more than two thirds are left. Nodes often start together, so their first renewals are spread over a longer time.
+// When to renew, as fractions of the TTL since the start of the last call. Nodes often start together, so their first
+// renewals are spread over a longer time.
 const [EARLIEST, LATEST, LATEST_AT_FIRST] = [1 / 3, 0.4, 0.6]
 // The first retry after a failure comes within half of the usual time: within 5 s with a lease of 30 s. After an outage all nodes retry.
 const RETRY_PART = 2
@@ -130,8 +130,6 @@ export function createLeaseKeeper({
   let failing: string | undefined
   let hasWarned = false
   let duplicate: Duplicate | undefined
-  // A function before 0.5.0 refuses the report of a replaced node.
-  let takesReplaced = true
   const duplicateMessage = `More than one running node is named ${self}. ${DUPLICATE_ADVICE}`
   let inFlight: Promise<unknown> = Promise.resolve()
   const isOver = (signal: AbortSignal) => signal.aborted || hasLeft || leftId === id()
@@ -160,13 +158,12 @@ export function createLeaseKeeper({
   }
 
   async function reportReplaced(registration: Registration, signal: AbortSignal): Promise<undefined> {
-    if (registration.report === undefined || !takesReplaced) return
+    if (registration.report === undefined) return
     try {
       const response = await client.register({ ...registration, status: 'replaced' }, { signal, members: false })
       noteDuplicate(response.duplicate)
     } catch (error) {
       const { code, message } = describeError(error)
-      takesReplaced = code !== 'bad_body'
       // The lookups report a function that is down.
       log.debug({ code }, `cannot report that this node is replaced: ${message}`)
     }
@@ -260,7 +257,6 @@ export function createLeaseKeeper({
         failing = 'replaced'
       }
       isReplaced = isOther
-      takesReplaced ||= !isOther
     },
 
     async leave(signal) {

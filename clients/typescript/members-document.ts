@@ -27,7 +27,7 @@ export function parseDocument(response: ResponseText, earlier: readonly Member[]
   const { node = entries[first] } = (entries[first] ?? {}) as { node?: unknown }
   const field = firstLine(results[first]?.error?.issues[0]?.path.join('.') || 'form')
   const warning = `${count} of ${entries.length} entries are not valid members, starting with entry ${first + 1}, ${excerpt(node)}: this version of rollcall cannot read its ${field}`
-  return { ...document, members, warning, flaw: warning }
+  return { ...document, members, warning }
 }
 
 /** Undefined if a pushed document is invalid. The next renewal gets the same changes, and reports that. */

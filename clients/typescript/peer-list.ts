@@ -101,7 +101,7 @@ function hasLookupWithin(listing: PeerListing, { id }: TrackedPeer, ms: number):
   return outcome === 'complete' && ageMs < ms
 }
 
-/** The registry among the sources of a response. A function before 0.6.0 does not mark one that is renamed. */
+/** The registry among the sources of a response. A source has a `kind` only if that differs from its name. */
 export function registryIn({ sources }: PeerListing): Listing['sources'][number] | undefined {
   return sources.find(({ source, kind = source }) => kind === 'registry')
 }

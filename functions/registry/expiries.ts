@@ -76,7 +76,8 @@ export function createExpiries({ now, saved, confirmed }: ExpiriesOptions): Expi
     notice(lease, at) {
       const { member, expiresAt, ttlMs } = lease
       const { node, id, status } = member
-      if (status === 'leaving' || known().get(node)?.expiresAt === expiresAt) return
+      // A gateway is not a member, so the cluster has lost nothing.
+      if (status === 'leaving' || lease.gateway || known().get(node)?.expiresAt === expiresAt) return
       const expiry = { id, expiresAt, ttlMs, phase: 'pending' as const, since: now() }
       // DynamoDB can keep a lease for days, and each new instance would take its expiry for news.
       if (isComplete(at)) confirm(node, { ...expiry, since: at.now + remainingMs(lease, at) }, false)

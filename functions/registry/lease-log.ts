@@ -37,6 +37,7 @@ export function createLeaseLog({ topology, log, ...options }: LeaseLogOptions): 
     expiries,
 
     written(lease, before) {
+      if (lease.gateway) return
       const { node, id, status } = lease.member
       const hasKeptRunning = expiries.renew(lease)
       const wasUp = before?.member.status === 'up'

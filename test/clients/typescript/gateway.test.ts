@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { buildApp } from '../../../functions/api/app.ts'
+import { createMemoryLog } from '../../support/scripted.ts'
 import { OPTIONS, openServices } from './services.ts'
 
 const GATEWAY = { address: null }
@@ -35,12 +37,26 @@ describe('a gateway', () => {
     await world.startAll(1)
     assert.equal((await health('')).reasons[0].code, 'too_few_members')
     await world.start(2)
-    // Another client need not say that it is leaving.
     await world.client.register({ node: 'edge@203.0.113.9', id: '1', gateway: true })
     const [enough, tooFew] = [await health('members=2'), await health('members=3')]
     assert.deepEqual([enough.status, enough.members.length, tooFew.status], ['connected', 2, 'unknown'])
     const { connect, events } = await world.client.plan({ self: 'service-1@10.0.0.1', connected: [] })
     assert.deepEqual([connect.length, events.filter(({ type }) => type !== 'member_listed')], [1, []])
+  })
+
+  it("is in neither the health nor the function's log when it starts, leaves or crashes", async (t) => {
+    const log = createMemoryLog()
+    const world = openServices(t, { build: (given) => buildApp({ ...given, log }) })
+    const [leaving, killed] = [await world.start(0, GATEWAY), await world.start(0, GATEWAY)]
+    await world.startAll(1, 2)
+    await world.clock.advance(60_000)
+    await leaving.cluster.leave()
+    killed.isCutOff = true
+    await world.clock.advance(60_000)
+    const { status, expired } = await world.client.health()
+    assert.deepEqual([status, expired], ['connected', undefined])
+    const history = log.lines.map(({ message }) => message).filter((message) => message.includes('@'))
+    assert.deepEqual(history, ['service-1@10.0.0.1 registered', 'service-2@10.0.0.1 registered'])
   })
 
   it('holds a lease, which uses the quota', async (t) => {

@@ -37,7 +37,7 @@ it('a replaced agent keeps reporting that it runs, and does not claim the lease'
   assert.deepEqual(result, [['up', 'replaced', 'replaced'], 'duplicate_name'])
 })
 
-it('a replaced agent tries that only once with a function before 0.5.0', async () => {
-  const result = await beReplaced(() => Promise.reject(new RollcallError('bad_body', 'Invalid status.')))
-  assert.deepEqual(result, [['up', 'replaced'], undefined])
+it('a replaced agent keeps reporting after a report has failed', async () => {
+  const result = await beReplaced(() => Promise.reject(new RollcallError('unreachable', 'No route.')))
+  assert.deepEqual(result, [['up', 'replaced', 'replaced'], undefined])
 })

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { describe, it } from 'node:test'
-import { createClient } from '../../../clients/typescript/client.ts'
 import { healthDocumentSchema } from '../../../core/api/documents.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import { up } from '../../../core/model/member.ts'
@@ -272,23 +271,6 @@ describe('a renewal with a report', () => {
     const meta = Object.fromEntries([1, 2, 3, 4, 5].map((key) => [key, 'x'.repeat(1_000)]))
     const response = start().put(A, { id: '1', meta, report: reportOf(A, NODES) })
     assert.deepEqual(await refusal(response), [413, 'body_too_large'])
-  })
-
-  it('is shortened by the client to the 4 KB that an older function accepts', async () => {
-    const bodies: string[] = []
-    async function fetch(_url, { body }) {
-      bodies.push(body)
-      return Response.json({ ttlMs: 1, revision: '' })
-    }
-    const client = createClient({ url: 'http://function.test', topology: 'web', fetch })
-    const report = reportOf(A, nodesOf(30), () => ({ code: 'x'.repeat(60) }))
-    for (const length of [3_500, 4_050])
-      await client.register({ node: A, id: '1', meta: { m: 'x'.repeat(length) }, report })
-    assert.ok(bodies.every(({ length }) => length <= 4_096))
-    assert.deepEqual(
-      bodies.map((body) => JSON.parse(body).report?.missing.length),
-      [5, undefined],
-    )
   })
 
   it('keeps its lease if another version has stored a report that this one cannot read', () => {
