@@ -156,7 +156,7 @@ export function markRegistered(error: unknown): unknown {
   const mayLackIPv6 = code === 'ECONNREFUSED' && address?.includes(':')
   const problem = mayLackIPv6 ? `${factOf(error.message)}, so it may lack -proto_dist inet6_tcp.` : error.message
   const message = `${problem} Its epmd lists it, so it is running.`
-  return Object.assign(new RollcallError(error.code, message, { cause: error.cause }), { isRegistered: true })
+  return Object.assign(new RollcallError('port_unreachable', message, { cause: error.cause }), { isRegistered: true })
 }
 
 function failure(code: 'port_unreachable' | 'tls_failed', peer: NodeName, port: number, cause: unknown): RollcallError {

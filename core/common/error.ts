@@ -4,6 +4,10 @@ import { excerpt, hideCredentials } from './excerpt.ts'
 
 export type { DialErrorCode, ErrorCode }
 
+/** An {@link ErrorCode}, which editors complete, or a code from a user's program or another version of rollcall. */
+// A plain `string` would absorb the union.
+type AnyCode = ErrorCode | (string & {})
+
 interface Details {
   cause?: unknown
   retryAfterMs?: number | undefined
@@ -11,7 +15,7 @@ interface Details {
 
 /** An error as plain data, for JSON documents, stored state and reports. */
 export interface ErrorInfo {
-  code: string
+  code: AnyCode
   message: string
 }
 
@@ -25,7 +29,7 @@ export interface ErrorInfo {
 export class RollcallError extends Error {
   override readonly name = 'RollcallError'
   /** An {@link ErrorCode}, or a code from a user's program or from another version of rollcall. */
-  readonly code: string
+  readonly code: AnyCode
   /** How long the server asked to wait before the next request, in ms. */
   readonly retryAfterMs: number | undefined
 
@@ -42,7 +46,7 @@ export class RollcallError extends Error {
  */
 export const AnyCodeError = RollcallError as typeof RollcallError &
   (new (
-    code: string,
+    code: AnyCode,
     message: string,
     options?: Details,
   ) => RollcallError)
