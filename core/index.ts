@@ -1,10 +1,9 @@
 // The package entry `rollcall/core`: the `plan` function, its types, and what is needed to call it. Everything under core/ is pure. It has no
 // clock, timer, network or Node.js API, so it runs in any JavaScript runtime. Start reading at plan/plan.ts.
-import type { Plan, PlanInput, PlanTopology } from './plan/types.ts'
+import type { Plan, PlanInput } from './plan/types.ts'
 import { checkArguments } from './plan/arguments.ts'
 import { checkInput } from './plan/input-check.ts'
 import { plan as computePlan } from './plan/plan.ts'
-import type { PolicyInput } from './model/policy.ts'
 import type { State } from './plan/state.ts'
 
 export { type Config, parseConfig } from './config/config.ts'
@@ -14,22 +13,12 @@ export { type Member, type MemberUpdate, type Observation, up } from './model/me
 export type { Notice } from './model/notice.ts'
 export type { MeshShape } from './model/mesh-shape.ts'
 export { basenameOf, hostOf, isNodeName, type NodeName, nodeName } from './model/node-name.ts'
-export type { Plan, PlanEvent } from './plan/types.ts'
-export { defaultPolicy, type PolicyInput as Policy } from './model/policy.ts'
+export type { Plan, PlanEvent, PlanInput, PlanTopology } from './plan/types.ts'
+export { defaultPolicy, type Policy } from './model/policy.ts'
 export { revisionOf } from './api/revision.ts'
 export { emptyState, type State } from './plan/state.ts'
 export { parseState } from './plan/state-schema.ts'
 export type { MembersDocument } from './api/documents.ts'
-
-/** One topology in the input of `plan`. */
-interface CallerTopology extends Omit<PlanTopology, 'policy'> {
-  policy: PolicyInput
-}
-/** The input of one call of `plan`. */
-interface CallerInput extends Omit<PlanInput, 'topologies'> {
-  topologies: Record<string, CallerTopology>
-}
-export type { CallerInput as PlanInput, CallerTopology as PlanTopology }
 
 /**
  * Computes which nodes to connect to and which to disconnect from, with a reason for each. Pure: the same input gives the same output.
@@ -47,13 +36,13 @@ export type { CallerInput as PlanInput, CallerTopology as PlanTopology }
  * const { connect, state } = plan(undefined, { self: 'app@10.0.0.1', now, links: [], topologies: { web } })
  * // connect: [{ node: 'app@10.0.0.2', attempt: 1, reason: 'new' }]
  */
-export function plan(before: State | null | undefined, input: CallerInput): Plan {
+export function plan(before: State | null | undefined, input: PlanInput): Plan {
   try {
-    const checked = checkInput(input as PlanInput)
+    const checked = checkInput(input)
     const result = computePlan(before ?? undefined, checked.input)
     return { ...result, events: [...checked.events, ...result.events] }
   } catch (error) {
-    checkArguments(before, input as PlanInput)
+    checkArguments(before, input)
     throw error
   }
 }

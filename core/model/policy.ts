@@ -88,8 +88,6 @@ export interface Policy {
   maxMembers: number
 }
 
-const LIMIT = 0.5
-
 /**
  * The policy of a topology whose config has none.
  *
@@ -109,33 +107,23 @@ export const defaultPolicy: Readonly<Policy> = {
   halfLife: 60_000,
   maxWait: 10_000,
   maxMembers: 10_000,
-  limit: LIMIT,
+  limit: 0.5,
   reconnect: true,
   readiness: 'latched',
 }
-
-type NewerRule = 'limit' | 'reconnect' | 'readiness'
-
-/** A policy as a caller passes it. The options that were added after the first release are optional, and have their defaults if absent. */
-export interface PolicyInput extends Omit<Policy, NewerRule>, Partial<Pick<Policy, NewerRule>> {}
 
 // With smaller values, an unresponsive peer is dialled hundreds of times in ten seconds, and each plan schedules the next one immediately.
 const MIN_INTERVAL_MS = 100
 const MIN_WAIT_MS = 100
 const MIN_HALF_LIFE_MS = 1_000
 
-/**
- * Raises values to the minimum that the config allows, and adds missing ones, for callers that do not use the config. An interval of 0 stays
- * 0: never.
- */
+/** Raises values to the config's minimum, for callers that do not use the config. An interval of 0 stays 0: never. */
 export function withFloors<Settings extends { intervalMs: number; policy: Policy }>(settings: Settings): Settings {
-  const { intervalMs, policy }: { intervalMs: number; policy: PolicyInput } = settings
+  const { intervalMs, policy } = settings
   return {
     ...settings,
     intervalMs: intervalMs > 0 ? atLeast(MIN_INTERVAL_MS, intervalMs) : 0,
     policy: {
-      limit: LIMIT,
-      reconnect: true,
       ...policy,
       halfLife: atLeast(MIN_HALF_LIFE_MS, policy.halfLife),
       maxWait: atLeast(MIN_WAIT_MS, policy.maxWait),

@@ -1,5 +1,5 @@
 // Finds the input that the public `plan` would misread without failing, such as `disconnect: false`. A JavaScript
-// program has no types to catch it. Earlier releases accepted such input, so the result is an event, and not an error.
+// program has no types to catch it. Each finding is an `input_invalid` event of the plan.
 // The check reads no member and no link, so its cost depends only on the number of topologies.
 import { excerpt, quoteName } from '../common/excerpt.ts'
 import { defaultPolicy, type Policy } from '../model/policy.ts'
@@ -31,7 +31,7 @@ const POLICY_RULES: Readonly<Record<keyof Policy, PolicyRule>> = {
   grace: { type: DURATION, governsRemoval: true },
   misses: { type: NUMBER, governsRemoval: true },
   budget: { type: NUMBER, governsRemoval: true },
-  limit: { type: NUMBER, governsRemoval: true, isOptional: true },
+  limit: { type: NUMBER, governsRemoval: true },
   confirm: { type: DURATION, governsRemoval: true },
   stale: { type: DURATION, governsRemoval: true },
   drain: { type: DURATION, governsRemoval: true },
@@ -40,9 +40,9 @@ const POLICY_RULES: Readonly<Record<keyof Policy, PolicyRule>> = {
   dialTimeout: { type: DURATION, governsRemoval: false },
   halfLife: { type: DURATION, governsRemoval: false },
   maxWait: { type: DURATION, governsRemoval: false },
-  reconnect: { type: oneOf(true, false), governsRemoval: false, isOptional: true },
+  reconnect: { type: oneOf(true, false), governsRemoval: false },
   minPeers: { type: NUMBER, governsRemoval: false, isOptional: true },
-  readiness: { type: oneOf('latched', 'live'), governsRemoval: false, isOptional: true },
+  readiness: { type: oneOf('latched', 'live'), governsRemoval: false },
 }
 
 /** Checks the input. If a value that governs removal is invalid, every topology gets `disconnect: 'never'`. */

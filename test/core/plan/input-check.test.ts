@@ -4,7 +4,7 @@ import { defaultPolicy, parseState, plan, up } from '../../../core/index.ts'
 
 const NODES = Array.from({ length: 10 }, (_, index) => `app@10.0.0.${index + 1}`)
 const [SELF, ...PEERS] = NODES
-const OPTIONAL = new Set(['limit', 'reconnect', 'readiness', 'minPeers'])
+const OPTIONAL = new Set(['minPeers'])
 const REMOVAL = new Set(['disconnect', 'grace', 'misses', 'budget', 'limit', 'confirm', 'stale', 'drain', 'maxMembers'])
 
 /** Plans for ten minutes. After 30 s, the source lacks the nodes in `missing`, which are still connected. */
@@ -27,7 +27,7 @@ function run({ policy = defaultPolicy, missing = PEERS.slice(0, 1), settings = {
 
 describe('the input of plan', () => {
   it('causes no event if it is valid', () => {
-    for (const change of [{}, { minPeers: 2, stale: Infinity }, { limit: undefined, reconnect: undefined }]) {
+    for (const change of [{}, { minPeers: 2, stale: Infinity }, { minPeers: undefined }]) {
       const { removes, messages } = run({ policy: { ...defaultPolicy, ...change }, input: { links: new Set(PEERS) } })
       assert.deepEqual([removes, messages], [true, []])
     }
