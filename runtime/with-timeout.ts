@@ -80,6 +80,11 @@ function errorOf(signal: AbortSignal, { ms, expected }: DeadlineOptions): unknow
   return new RollcallError('aborted', `Stopped waiting for ${expected}: the agent is stopping.`)
 }
 
+/** Resolves in a later turn of the event loop, after the requests that have arrived so far. */
+export function nextTurn(): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve))
+}
+
 /** Settles as `work` does, or resolves to undefined after `ms`. The work is not aborted. */
 export function waitAtMost<Result>(ms: number, work: Promise<Result>): Promise<Result | undefined> {
   const { promise: expired, resolve } = Promise.withResolvers<undefined>()

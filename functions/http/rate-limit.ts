@@ -2,6 +2,7 @@
 // local to one instance of the function.
 import type { AuthEntry, Config } from '../../core/config/config.ts'
 import type { Authenticate } from './auth.ts'
+import { nextTurn } from '../../runtime/with-timeout.ts'
 import { problem } from './problem.ts'
 
 /** A limit for calls: at most `burst` at once, and `perSecond` on average. */
@@ -81,15 +82,9 @@ export function createFairQueue(): FairQueue {
     }
     queue.length++
     queue.bytes += bytes
-    queue.last = queue.last.then(nextLoopIteration)
+    queue.last = queue.last.then(nextTurn)
     await queue.last
     queue.length--
     queue.bytes -= bytes
   }
-}
-
-function nextLoopIteration(): Promise<void> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, 0)
-  })
 }

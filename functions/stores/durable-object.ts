@@ -12,6 +12,7 @@ import {
 } from '../../core/api/lease.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { firstLine } from '../../core/common/excerpt.ts'
+import { nextTurn } from '../../runtime/with-timeout.ts'
 import { isPlainRenewal, leaseOf, longRowOf, renewedAt, type Row, type StoredClock } from './long-rows.ts'
 import type { OpenStore } from './store.ts'
 
@@ -38,7 +39,7 @@ const UPSERT = ' (node, value) VALUES (?, ?) ON CONFLICT (node) DO UPDATE SET va
  * one that writes them, so it reads them once and keeps them in memory too. `endOfTurn` resolves when the requests that have arrived so far
  * have made their changes.
  */
-export function createObjectStore(storage: ObjectStorage, table = TABLE, endOfTurn = nextTimer): OpenStore {
+export function createObjectStore(storage: ObjectStorage, table = TABLE, endOfTurn = nextTurn): OpenStore {
   return async ({ topology, options: { ttl: ttlMs }, context: { now, log } }) => {
     const openedAt = now()
     const found = restore(storage, table)
@@ -164,10 +165,6 @@ function withLastWrite({ clock, ttlMs }: StoredClock, leases: readonly Lease[]):
     .filter((at) => at <= clock.lastWriteAt + ttlMs)
     .reduce((latest, at) => Math.max(latest, at), clock.lastWriteAt)
   return { ...clock, lastWriteAt }
-}
-
-function nextTimer(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve))
 }
 
 /** Deletes and returns expired leases, and sets the next alarm if any lease is left. The object's alarm calls it. */
