@@ -1,25 +1,44 @@
-// Guards the logger, the clock and the callbacks that a program passes in. rollcall calls them from background work,
-// where an error would crash the process, often only at the first outage.
+// Checks the logger and the clock that a program passes in, and contains the errors of its logger and callbacks.
+// rollcall calls them from background work, where an error would crash the process, often only at the first outage.
+import { RollcallError } from '../core/common/error.ts'
 import { printable } from '../core/common/excerpt.ts'
 import { type Clock, systemClock } from './clock.ts'
 import { EVENT_SINK, type EventLog } from './emit-event.ts'
-import type { Log } from './log.ts'
+import type { Log, LogLevel } from './log.ts'
 
-type Methods = Record<string, (...values: unknown[]) => unknown>
+/** Prints every line but those of `debug`, for a program without a working logger. */
+export const CONSOLE_LOG: Log = { debug() {}, info: print, warn: print, error: print }
 
-const CONSOLE: Log = { debug() {}, info: print, warn: print, error: print }
-
-/** Returns a log that never throws. The console gets the lines that `given` fails to take, except for `debug`. */
+/**
+ * Returns a log that never throws: the console gets the lines that `given` fails to take. Throws `config` if `given`
+ * lacks a method.
+ */
 export function guardLog(given: EventLog): Log {
-  const log = withFallback(given, CONSOLE, { option: 'log', substitute: 'the console' })
+  requireMethods('log', given, ['debug', 'info', 'warn', 'error'])
+  let hasFailed = false
+
+  async function write(level: LogLevel, fields: object, message: string): Promise<void> {
+    try {
+      // oxlint-disable-next-line typescript/await-thenable -- a logger may be asynchronous, and reject
+      await given[level](fields, message)
+    } catch (err) {
+      if (!hasFailed) print({ err }, `the log option failed in ${level}(), so rollcall prints such lines here`)
+      hasFailed = true
+      CONSOLE_LOG[level](fields, message)
+    }
+  }
+
+  const at = (level: LogLevel) => (fields: object, message: string) => void write(level, fields, message)
   // A logger that is a Proxy may return a method for any key, but only an agent's own log has a sink for events.
-  const sink = EVENT_SINK in Object(given) ? given[EVENT_SINK] : undefined
-  return Object.defineProperty(log, EVENT_SINK, { value: sink })
+  const sink = EVENT_SINK in given && { [EVENT_SINK]: given[EVENT_SINK] }
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), ...sink }
 }
 
-/** Returns a clock that never throws or rejects. Without `given`, it is the system's. */
+/** Returns the program's clock, or without one the system's. Throws `config` if it lacks a method. */
 export function guardClock(given: Clock | undefined): Clock {
-  return given ? withFallback(given, systemClock, { option: 'clock', substitute: 'the system clock' }) : systemClock
+  const clock = given ?? systemClock
+  requireMethods('clock', clock, ['now', 'random', 'sleep'])
+  return clock
 }
 
 /** Calls a program's function from background work, and logs its error with this message. Never rejects. */
@@ -31,43 +50,16 @@ export async function logFailure(work: () => unknown, log: Log, message: string)
   }
 }
 
-function withFallback<Given extends object>(
-  given: Given,
-  standard: Given,
-  { option, substitute }: { option: string; substitute: string },
-): Given {
-  let hasWarned = false
-
-  function warnOnce(problem: string, fields: object = {}): void {
-    if (!hasWarned) print(fields, `the ${option} option ${problem}, so rollcall uses ${substitute} for such calls`)
-    hasWarned = true
-  }
-
-  function call(name: string, values: unknown[]): unknown {
-    function fallBack(err: unknown): unknown {
-      warnOnce(`failed in ${name}()`, { err })
-      return (standard as Methods)[name]?.(...values)
-    }
-    try {
-      const result = (given as Methods)[name]!(...values) as Partial<Promise<unknown>> | undefined
-      // Under Jest, a promise may come from another realm, so `instanceof` would miss it.
-      return typeof result?.catch === 'function' ? result.catch(fallBack) : result
-    } catch (err) {
-      return fallBack(err)
-    }
-  }
-
-  const names = Object.keys(standard)
-  const missing = names.filter((name) => typeof (given as Methods)[name] !== 'function')
-  if (missing.length > 0) warnOnce(`lacks ${missing.join('(), ')}()`)
-  const methods = names.map((name) => [name, (...values: unknown[]) => call(name, values)])
-  // The other members stay available, because a custom source may call pino's `child`.
-  return Object.setPrototypeOf(Object.fromEntries(methods), Object(given))
+function requireMethods<Given>(option: string, given: Given, names: readonly (keyof Given & string)[]): void {
+  const missing = names.filter((name) => typeof given[name] !== 'function')
+  if (missing.length === 0) return
+  const advice = `Pass an object with the methods ${names.join(', ')}, or omit the option.`
+  throw new RollcallError('config', `The ${option} option lacks ${missing.join('(), ')}(). ${advice}`)
 }
 
 /** A custom source may log anything. */
-function print(fields: unknown, message: unknown): void {
-  const details = Object.keys(fields ?? {}).length > 0 ? [fields] : []
+function print(fields: { err?: unknown } | undefined, message: unknown): void {
+  const details = fields?.err === undefined ? [] : [fields.err]
   // oxlint-disable-next-line no-console -- a program without a working logger must still learn of a fault
   console.warn('rollcall:', printable(String(message)), ...details)
 }

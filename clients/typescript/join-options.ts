@@ -30,7 +30,7 @@ export interface JoinOptions extends Pick<CallerOptions, 'token' | 'readToken' |
    * @default false
    */
   readonly live?: boolean | undefined
-  /** A logger like pino. If it throws or lacks a method, the console gets those lines. @default console.warn */
+  /** A logger like pino. If it throws, the console gets those lines. @default console.warn */
   readonly log?: Log | undefined
 }
 

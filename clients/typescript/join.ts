@@ -2,10 +2,9 @@
 // to renew. Each renewal returns what has changed, and with `live`, live.ts brings the changes in between. peer-view.ts
 // applies them to the list, and drain.ts decides when the service may stop.
 import { describeError, RollcallError } from '../../core/common/error.ts'
-import { printable } from '../../core/common/excerpt.ts'
 import { MAX_REGISTRATION_BYTES } from '../../core/api/limits.ts'
 import { backgroundClock } from '../../runtime/clock.ts'
-import { guardClock, guardLog, logFailure } from '../../runtime/guards.ts'
+import { CONSOLE_LOG, guardClock, guardLog, logFailure } from '../../runtime/guards.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { createClient, type Registered, type Registration, type RequestOptions } from './client.ts'
@@ -41,8 +40,6 @@ const LEAVE_MS = 1_900
 
 const DRAINING = { draining: true, status: 'leaving' } as const
 
-const CONSOLE_LOG: Log = { debug() {}, info: print, warn: print, error: print }
-
 /**
  * Registers a service with a discovery function until it leaves. Resolves with its peers, or after 5 s without them,
  * and keeps trying. Rejects only with `config`, for an option that can never work.
@@ -56,6 +53,7 @@ export async function join(options: JoinOptions): Promise<Cluster> {
   const { onChange } = options
   const isLive = options.live === true
   const log = guardLog(options.log ?? CONSOLE_LOG)
+  const foreground = guardClock(options.clock)
   const clientOptions = clientOptionsOf(options)
   if (clientOptions === undefined) {
     log.warn({}, 'no url is set, so this service runs alone')
@@ -66,7 +64,6 @@ export async function join(options: JoinOptions): Promise<Cluster> {
   if (typeof (options.live ?? false) !== 'boolean') log.warn({}, 'join ignores live, because it is not true or false')
   // While the caller awaits `join` or `leave`, the process must stay alive. A socket keeps it alive too, so a live
   // service must not end by chance while it has none.
-  const foreground = guardClock(options.clock)
   const clock = options.clock || isLive ? foreground : backgroundClock
   const id = crypto.randomUUID()
   const running = new AbortController()
@@ -188,10 +185,4 @@ function warnIfTooLarge(body: object, log: Log): void {
   const bytes = new TextEncoder().encode(JSON.stringify(body)).length
   if (bytes <= MAX_REGISTRATION_BYTES) return
   log.warn({}, `the registration has ${bytes} bytes, and the function accepts ${MAX_REGISTRATION_BYTES}: shorten meta`)
-}
-
-function print(fields: object, message: string): void {
-  const details = 'err' in fields ? [fields.err] : []
-  // oxlint-disable-next-line no-console -- a service without a logger must still learn why it has no peers
-  console.warn('rollcall:', printable(message), ...details)
 }

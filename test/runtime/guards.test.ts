@@ -6,7 +6,6 @@ import { startMember } from '../../beam/index.ts'
 import { parseConfig } from '../../core/index.ts'
 import { createApp } from '../../functions/index.ts'
 import { serve } from '../../functions/node.ts'
-import { guardLog } from '../../runtime/guards.ts'
 import { createFakeMesh } from '../support/fakes.ts'
 import { freePort } from '../support/free-ports.ts'
 import { createMemoryLog } from '../support/scripted.ts'
@@ -42,24 +41,18 @@ const ENTRIES = {
 
 describe('a faulty logger', () => {
   for (const [entry, use] of Object.entries(ENTRIES)) {
-    it(`does not stop ${entry}, which says so once`, async (t) => {
-      for (const log of [() => {}, { debug: fail, info: fail, warn: fail, error: fail }]) {
-        const { mock } = t.mock.method(console, 'warn', () => {})
-        await use(t, log)
-        assert.equal(mock.calls.filter((call) => call.arguments[1].startsWith('the log option')).length, 1)
-        mock.restore()
+    it(`does not stop ${entry} if it throws, which says so once`, async (t) => {
+      const { mock } = t.mock.method(console, 'warn', () => {})
+      await use(t, { debug: fail, info: fail, warn: fail, error: fail })
+      assert.equal(mock.calls.filter((call) => call.arguments[1].startsWith('the log option')).length, 1)
+    })
+
+    it(`is refused by ${entry} if it lacks a method`, async (t) => {
+      for (const log of [() => {}, { error() {} }, { level: 'info', warn() {} }]) {
+        await assert.rejects(use(t, log), { code: 'config', message: /log option lacks debug\(\), info\(\)/ })
       }
     })
   }
-})
-
-it('a guarded logger keeps its other members, and the methods that it gets later', () => {
-  const given = { ...createMemoryLog(), child: () => 'child' }
-  const log = guardLog(given)
-  given.info = function () {
-    return this
-  }
-  assert.deepEqual([log.child(), log.info({}, 'line') === given], ['child', true])
 })
 
 it("an agent logs the errors of a program's exportMetrics and notePlan, and goes on", async (t) => {

@@ -1,7 +1,6 @@
 // What a program passes in may throw, hang or be of the wrong kind. An unhandled rejection fails these tests.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient, join } from '../../../clients/typescript/index.ts'
 import { createMemoryLog } from '../../support/scripted.ts'
 import { OPTIONS, openServices } from './services.ts'
@@ -20,8 +19,6 @@ function captureConsole(t) {
 
 describe('a service with a faulty logger', () => {
   for (const [fault, log, notice] of [
-    ['is a function', () => {}, /lacks debug\(\), info\(\), warn\(\), error\(\)/],
-    ['is false', false, /lacks debug/],
     ['throws', everyLevel(fail), /failed in warn\(\)/],
     ['is a Proxy whose every method throws', new Proxy({}, { get: () => fail }), /failed in warn\(\)/],
     ['rejects', everyLevel(async () => fail()), /failed in warn\(\)/],
@@ -41,13 +38,17 @@ describe('a service with a faulty logger', () => {
     })
   }
 
-  it('is told at the start of a missing method, and keeps the others', async (t) => {
-    const printed = captureConsole(t)
-    const log = { ...createMemoryLog(), info: undefined }
-    await openServices(t).start(1, { log, unknown: true })
-    assert.deepEqual(printed(), ['the log option lacks info(), so rollcall uses the console for such calls'])
-    assert.equal(log.lines.length, 1)
-  })
+  for (const [fault, log, message] of [
+    ['is a function', () => {}, /log option lacks debug\(\), info\(\), warn\(\), error\(\)/],
+    ['is false', false, /log option lacks debug/],
+    ['lacks a method', { ...createMemoryLog(), info: undefined }, /log option lacks info\(\)\./],
+  ] as const) {
+    it(`does not start if the logger ${fault}`, async (t) => {
+      const world = openServices(t)
+      await assert.rejects(world.start(1, { log }), { code: 'config', message })
+      assert.deepEqual((await world.client.members()).members, [])
+    })
+  }
 
   it('takes null as no logger', async (t) => {
     const printed = captureConsole(t)
@@ -92,13 +93,11 @@ describe('a service', () => {
     assert.deepEqual(requests, ['PUT', 'DELETE'])
   })
 
-  it('works with a clock that lacks a method, and whose sleep rejects when it is aborted', async (t) => {
-    const printed = captureConsole(t)
-    const clock = { now: Date.now, sleep: (ms, signal) => sleep(Math.max(0, ms), undefined, { signal }) }
-    const { cluster, log } = await openServices(t).start(1, { clock })
-    await cluster.leave()
-    assert.deepEqual([cluster.error, log.lines], [undefined, []])
-    assert.match(printed().join('\n'), /^the clock option lacks random\(\).*$/)
+  it('does not start with a clock that lacks a method, even without a url', async () => {
+    const clock = { now: Date.now, sleep: hang }
+    const refusal = { code: 'config', message: /clock option lacks random\(\)/ }
+    await assert.rejects(join({ topology: 'web', address: null, clock }), refusal)
+    assert.throws(() => createClient({ ...OPTIONS, clock }), refusal)
   })
 })
 
