@@ -1,82 +1,72 @@
 // Compiles every TypeScript and JavaScript block of the manual beside the installed package, as a user who pastes it
 // would. A JavaScript block must compile in a .ts file too, where JSDoc types do not count.
 import assert from 'node:assert/strict'
-import { mkdir, mkdtemp, symlink, writeFile } from 'node:fs/promises'
+import { globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { missingTools, MODULES as TOOLS } from '../peers/javascript/tools.ts'
-import { blocks, documents, readDocument } from '../support/documents.ts'
-import { installPackage, run } from './installed.ts'
+import { missingTools } from '../peers/javascript/tools.ts'
+import { documents, readDocument } from '../support/documents.ts'
+import { assertCompiles, linkPackages, programsIn } from './compile.ts'
+import { installPackage } from './installed.ts'
 
-const MODULES = join(import.meta.dirname, '../../node_modules')
-// Other tests check the package's own declarations.
-const FLAGS = '--noEmit --strict --checkJs --skipLibCheck --target es2024 --module nodenext --types node'.split(' ')
-// What the example for Supabase uses of its runtime, whose types come with Deno.
-const DENO = `declare const Deno: {
-  env: { toObject(): Record<string, string> }
-  serve(handler: (request: Request) => Response | Promise<Response>): unknown
-}`
-
-const bin = dirname(process.execPath)
-const { directory, missing, remove } = await installPackage(bin)
-after(remove)
+const installed = await installPackage(dirname(process.execPath))
+after(installed.remove)
 
 const pages = (await documents()).filter(({ path }) => !path.startsWith('test/'))
 
-/** The blocks of these languages by file name. A block that names its file in the first line can be imported. */
-function examples(languages: string, extension: string): Record<string, string> {
-  const files = {}
-  for (const { path, text } of pages) {
-    for (const [index, body] of blocks(text, `(?:${languages})`).entries()) {
-      const name = /^\/\/ (\S+)\.m?[jt]s\n/.exec(body)?.[1] ?? `block-${index + 1}`
-      const file = `${path}/${name}.${extension}`
-      assert.equal(files[file], undefined, `two blocks are named ${file}`)
-      files[file] = body
-    }
-  }
-  assert.notDeepEqual(files, {})
-  return { ...files, 'deno.d.ts': DENO }
-}
-
-async function assertCompiles(files: Record<string, string>): Promise<void> {
-  const cwd = await mkdtemp(join(directory, 'manual-'))
-  for (const [name, text] of Object.entries(files)) {
-    await mkdir(dirname(join(cwd, name)), { recursive: true })
-    await writeFile(join(cwd, name), text)
-  }
-  assert.equal(await run([join(MODULES, '.bin/tsc'), ...FLAGS, ...Object.keys(files)], { cwd, bin }), '')
-}
-
-describe('tsc --strict, with the installed package', { skip: missing || missingTools() }, () => {
-  before(async () => {
-    await symlink(join(MODULES, '@types/pg'), join(directory, 'node_modules/@types/pg'))
-    await symlink(join(TOOLS, 'winston'), join(directory, 'node_modules/winston'))
-  })
+describe('tsc --strict, with the installed package', { skip: installed.missing || missingTools() }, () => {
+  before(() => linkPackages(installed))
 
   it('compiles every example of the manual as TypeScript', async () => {
     const mesh = { 'cache.mts': await readDocument('examples/mesh/cache.mts') }
-    await assertCompiles({ ...examples('m?[jt]s|javascript|typescript', 'ts'), ...mesh })
+    await assertCompiles(installed, { ...programsIn(pages, 'm?[jt]s|javascript|typescript', 'ts'), ...mesh })
   })
 
   it('compiles every JavaScript example of the manual as JavaScript', async () => {
-    await assertCompiles(examples('m?js|javascript', 'js'))
+    await assertCompiles(installed, programsIn(pages, 'm?js|javascript', 'js'))
   })
 
   it("compiles the example in plan's JSDoc, also with null as the state", async () => {
     const [, comment] = /@example\n(.*?) \*\//s.exec(await readDocument('core/index.ts'))
     const example = comment.replaceAll(/^ \*/gm, '')
     assert.match(example, /plan\(undefined/)
-    await assertCompiles({ 'plan.ts': example, 'null.ts': example.replace('plan(undefined', 'plan(null') })
+    await assertCompiles(installed, { 'plan.ts': example, 'null.ts': example.replace('plan(undefined', 'plan(null') })
   })
 
   for (const entry of ['rollcall', 'rollcall/client']) {
-    it(`checks the result of health() with HealthDocument from ${entry}`, async () => {
-      const program = `import { createClient, type HealthDocument } from '${entry}'
-        const health: HealthDocument = await createClient({ url: 'http://127.0.0.1', topology: 'web' }).health()
-        export const status: 'connected' | 'degraded' | 'unknown' = health.status
-        // @ts-expect-error The status is not any.
-        export const wrong: number = health.status`
-      await assertCompiles({ 'health.ts': program })
+    it(`accepts the documented calls of ${entry}, and rejects a mistake in each`, async () => {
+      const program = `import { createClient, type HealthDocument, join, type JoinOptions } from '${entry}'
+        const gateway: JoinOptions = { topology: 'web', address: null }
+        const cluster = await join(gateway)
+        await cluster.drain()
+        // @ts-expect-error
+        await cluster.drain(5_000)
+        const client = createClient({ url: 'http://127.0.0.1', topology: 'web' })
+        export const health: HealthDocument = await client.health()
+        // @ts-expect-error
+        export const status: number = (await client.health()).status
+        // @ts-expect-error
+        export const lasting: string | undefined = (await client.register({ node: 'a@h', id: '1' })).duplicate?.lasting`
+      await assertCompiles(installed, { 'calls.ts': program })
     })
   }
+
+  it('knows the codes that an editor offers for error.code, and accepts any other', async () => {
+    const program = `import { describeError, RollcallError } from 'rollcall'
+      export const thrown: Extract<RollcallError['code'], 'timeout'> = 'timeout'
+      export const described: Extract<ReturnType<typeof describeError>['code'], 'timeout'> = 'timeout'
+      export const isOwn = new RollcallError('my_code', 'It failed.').code === 'my_code'`
+    await assertCompiles(installed, { 'codes.ts': program })
+  })
+
+  it('finds no any in a declaration', () => {
+    const files = globSync('dist/**/*.d.ts', { cwd: installed.root })
+    const codeOf = (file) =>
+      readFileSync(join(installed.root, file), 'utf8').replaceAll(/\/\*.*?\*\/|"[^"]*"|'[^']*'/gs, '')
+    assert.ok(files.length > 50, `${files.length} files`)
+    assert.deepEqual(
+      files.filter((file) => /\bany\b/.test(codeOf(file))),
+      [],
+    )
+  })
 })
