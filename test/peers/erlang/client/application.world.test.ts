@@ -10,8 +10,11 @@ import { erlCall } from '../erl-call.ts'
 import type { Peer } from '../erlang.ts'
 import { type Lab, labSuite, logOf, openLab, PATIENT, startAlone, statusOf, untilStatus } from './client-lab.ts'
 import { loadChanged, lossesOf, sharedModule } from './erlang-client.ts'
+import { stubPlan } from './stub-plan.ts'
 
 const SHORT_DRAIN = { web: { interval: '1s', policy: { drain: '2s' } } }
+// Gets the result of each attempt to evict a node.
+const EVICTED = '{rollcall_report, evicted, 4}'
 
 const talkTo = ({ node }: Peer) => `spawn(fun Send() -> {replica, '${node}'} ! sync, timer:sleep(300), Send() end)`
 const untilPrints = (peer: Peer, text: string) => until(text, () => peer.output().includes(text), { hint: peer.output })
@@ -21,7 +24,7 @@ for (const otp of releases) {
   it(`the client sends nothing to erl_call, which would take it for its reply, on OTP ${otp}`, {
     skip: missingReleases([otp]),
   }, async (t) => {
-    const { url } = await serveLoopback(t, responds('formed yes\nrecheck 60000\nstate {}\n'))
+    const { url } = await serveLoopback(t, responds(stubPlan({ recheckMs: 60_000 })))
     const peer = await startAlone(t, otp, url)
     await untilStatus(peer, 'formed', 'true')
     // The client responds to this only after it has handled the nodeup.
@@ -91,8 +94,11 @@ for (const otp of joinReleases) {
       const lab = await openLab(t, otp, SHORT_DRAIN)
       const [peer, node] = [await startShop(lab, 1), await startShop(lab, 2)]
       await drain(node)
-      const later = await startShop(lab, 3)
-      await untilPrints(later, 'it has its own client')
+      const later = await lab.boot(3)
+      await later.evaluate(`code:ensure_loaded(rollcall_report), erlang:trace_pattern(${EVICTED}, true, [call_count])`)
+      await lab.start(later, PATIENT)
+      const hasTried = `element(2, erlang:trace_info(${EVICTED}, call_count)) > 0`
+      await until('the attempt to evict the node', async () => (await later.evaluate(hasTried)) === 'true')
       await untilFullMesh([peer, node, later])
       assert.equal(await lossesOf([peer, node, later]), 0)
       assert.doesNotMatch(await logOf(peer), /WARNING/)
@@ -120,7 +126,7 @@ for (const otp of joinReleases) {
     })
 
     it('evicts a node without a client twice, and then warns', async (t) => {
-      const plan = `disconnect app@10.77.0.2 leaving\nrecheck 100\nstate {}\n`
+      const plan = stubPlan({ lines: 'disconnect app@10.77.0.2 leaving\n', recheckMs: 100 })
       const lab = await openLab(t, otp, { listed: [], fetch: async () => new Response(plan) })
       const [node, bare] = await Promise.all([lab.boot(1), lab.boot(2)])
       await loadChanged(node, 'rollcall_leaving', ['EVICT_AGAIN, 60000', 'EVICT_AGAIN, 2000'])

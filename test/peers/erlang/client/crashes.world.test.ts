@@ -9,8 +9,9 @@ import { soon, until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { labSuite, logOf, openLab, PATIENT, startAlone, statusOf, untilStatus } from './client-lab.ts'
 import { HOLD_NEXT_DIAL, loadChanged, lossesOf } from './erlang-client.ts'
+import { stubPlan } from './stub-plan.ts'
 
-const PLAN = 'formed yes\nrecheck 50\nstate {}\n'
+const PLAN = stubPlan()
 const STOP = 'supervisor:terminate_child(kernel_sup, rollcall)'
 
 /** Kills a registered process, and waits for its successor. */
@@ -78,11 +79,11 @@ for (const otp of releases) {
     })
 
     it('does not crash on a response', async (t) => {
-      const huge = '9'.repeat(30)
+      const huge = 10n ** 30n
       const table = [
         [304, '', '', /(?=.*plan => [^>]*304)(?=.*register => [^>]*304)/],
         [200, `source \xff failed \xff\n${PLAN}`, 'ttl -1\n', /(?=.*not a plan)(?=.*no lease)/],
-        [200, `source s complete\nrecheck ${huge}\nstate {}\n`, `ttl ${huge}\n`, /ready => true/],
+        [200, stubPlan({ lines: 'source s complete\n', recheckMs: huge }), `ttl ${huge}\n`, /ready => true/],
       ] as const
       for (const [status, plan, lease, expected] of table) {
         const { url } = await serveLoopback(t, ({ method }, response) => {

@@ -23,6 +23,7 @@ import { lossesOf, startClient } from './erlang-client.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
+import { stubPlan } from './stub-plan.ts'
 
 const QUERY = 'app.mesh.test'
 const [FIRST, SECOND, THIRD] = ['127.0.0.11', '127.0.0.12', '127.0.0.13'] as const
@@ -241,13 +242,13 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     await untilFullMesh(peers)
     await until('the cluster to form', async () => /formed => true/.test(await first.evaluate('rollcall:status()')))
     await until('the warning', () => Promise.resolve(/skipped 2 of the listed nodes/.test(first.output())))
-    // An older function puts such names into a plan.
+    // The client does not rely on the function for that, because each name becomes an atom.
     const names = '[<<"a@h:4000">>, <<"a~1@h">>, <<"a@fd00::1">>, <<"a@1:2:3:4:5:6:7:8">>]'
     assert.equal(await first.evaluate(`lists:map(fun rollcall_text:is_name/1, ${names})`), '[false,false,true,true]')
   })
 
   it('acts only on a complete response from a rollcall function', async (t) => {
-    const order = 'formed yes\nleave\nrecheck 50\nstate {}'
+    const order = stubPlan({ lines: 'leave\n' }).trimEnd()
     const responses: ((response: ServerResponse) => void)[] = [
       (response) => response.end(order),
       (response) => response.end('formed yes\nleave\n'),

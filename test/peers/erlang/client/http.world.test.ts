@@ -14,8 +14,9 @@ import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { bootAlone, logOf, startAlone, statusOf, untilStatus } from './client-lab.ts'
 import { startClient } from './erlang-client.ts'
+import { stubPlan } from './stub-plan.ts'
 
-const PLAN = 'formed yes\nrecheck 50\nstate {}\n'
+const PLAN = stubPlan()
 const TEXT = { 'Content-Type': 'text/plain' }
 // Short enough for its renewals to serve as a clock.
 const LEASE = 'ttl 150\n'
@@ -136,16 +137,19 @@ for (const otp of releases) {
       assert.doesNotMatch(peer.output(), /Cannot reach/)
     })
 
-    it('send a large state as JSON if the function refuses the binary type', async (t) => {
-      const state = 'x'.repeat(3_000)
+    it('send a large state as JSON if a firewall refuses the binary type', async (t) => {
+      const state = 'x'.repeat(9_000)
       let received = ''
+      let hasRefused = false
       const { url } = await serveLoopback(t, (request, response) => {
         response.statusCode = request.headers['content-type'] === 'application/json' ? 200 : 415
+        hasRefused ||= response.statusCode === 415
         request.on('data', (chunk) => (received += chunk))
-        request.on('end', () => response.end(`recheck 50\nstate "${state}"\n`))
+        request.on('end', () => response.end(stubPlan({ state: `"${state}"` })))
       })
       const peer = await startAlone(t, otp, url)
       await until('the state', () => received.includes(state))
+      assert.ok(hasRefused)
       assert.equal(await statusOf(peer, 'troubles'), '#{}')
     })
 

@@ -12,6 +12,7 @@ import type { Peer } from '../erlang.ts'
 import { compile, startClient } from './erlang-client.ts'
 import { joinReleases, missingReleases } from '../../../support/otp.ts'
 import { soon, until } from '../../../support/until.ts'
+import { stubPlan } from './stub-plan.ts'
 
 /** What a client sends with `POST plan`. */
 interface Asked {
@@ -33,7 +34,7 @@ for (const otp of joinReleases) {
     })
     afterEach(() => cluster.close())
 
-    /** A function that gives each node its orders, again and again. As those of earlier releases it knows no leave notices. */
+    /** A function that gives each node its orders, again and again. It ignores leave notices. */
     async function servePlans(t: TestContext) {
       const plans = new Map<string, string>()
       const waiting = new Set<(asked: Asked) => void>()
@@ -42,7 +43,7 @@ for (const otp of joinReleases) {
         for (const tell of waiting) tell(asked)
         const order = plans.get(asked.self)
         response.setHeader('Content-Type', 'text/plain')
-        if (order !== 'silence') response.end(`formed yes\n${order ?? ''}recheck 100\nstate {}\n`)
+        if (order !== 'silence') response.end(stubPlan({ lines: order, recheckMs: 100 }))
       }
       const { url } = await serveLoopback(t, (request, response) => void respond(request, response))
       return {

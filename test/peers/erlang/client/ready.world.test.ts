@@ -6,6 +6,7 @@ import { nowhere, responds, serveLoopback } from '../../../support/loopback.ts'
 import { joinReleases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import { labSuite, openLab, startAlone, statusOf, untilStatus } from './client-lab.ts'
+import { stubPlan } from './stub-plan.ts'
 
 // The members never drop a dead node.
 const NO_TICKS = ['-kernel', 'net_ticktime', '3600']
@@ -14,12 +15,14 @@ for (const otp of joinReleases) {
   describe(`ready, on OTP ${otp}`, labSuite(otp), () => {
     it('becomes true in an outage of the function or a source, but not after a mistake in the node', async (t) => {
       const serve = async (handle) => (await serveLoopback(t, handle)).url
-      const failedSource = (minPeers: string) =>
-        serve(responds(`source dns failed servfail\npeers\npolicy ${minPeers} yes\nrecheck 5000\nstate {}\n`))
+      const failedSource = (minPeers?: number) =>
+        serve(
+          responds(stubPlan({ lines: 'source dns failed servfail\n', isFormed: false, minPeers, recheckMs: 5_000 })),
+        )
       const mistakes = [
         [await serve(responds('', 401)), 'troubles', /HTTP 401/],
         [await serve(responds('', 302, { Location: '/login' })), 'troubles', /HTTP 302, Location: \/login/],
-        [await failedSource('1'), 'sources', /failed/],
+        [await failedSource(1), 'sources', /failed/],
         [await nowhere(), 'troubles', /token fun failed/, 'token => fun() -> error(no_token) end'],
       ] as const
       const unready = await Promise.all(
@@ -33,7 +36,7 @@ for (const otp of joinReleases) {
         await nowhere(),
         await serve(() => undefined),
         await serve(responds('', 429, { 'Retry-After': 3600 })),
-        await failedSource('-'),
+        await failedSource(),
       ]
       for (const node of await Promise.all(outages.map((url) => startAlone(t, otp, url)))) {
         await untilStatus(node, 'ready', 'true')
@@ -108,7 +111,7 @@ for (const otp of joinReleases) {
 
     it('outlasts being delisted and a restart by the supervisor, and ends with leave()', async (t) => {
       let order = ''
-      const { url } = await serveLoopback(t, (_, response) => void response.end(`${order}recheck 50\nstate {}\n`))
+      const { url } = await serveLoopback(t, (_, response) => void response.end(stubPlan({ lines: order })))
       const node = await startAlone(t, otp, url)
       await untilStatus(node, 'ready', 'true')
       order = 'leave\n'
