@@ -7,11 +7,11 @@ verdicts_follow_from_what_is_known_about_an_absent_node_test_() ->
         ?_assertEqual({true, false, warning}, verdicts([stopped])),
         ?_assertEqual({false, false, warning}, verdicts([unknown])),
         ?_assertEqual({false, false, warning}, verdicts([stopped, unknown])),
-        ?_assertEqual({true, true, info}, verdicts([unknown, {listed, [<<"a@h">>]}])),
-        ?_assertEqual({false, false, info}, verdicts([unknown, {listed, []}])),
-        ?_assertEqual({false, false, info}, verdicts([running, {listed, [<<"a@h">>]}])),
-        ?_assertEqual({true, true, info}, verdicts([running, unknown, {listed, [<<"a@h">>]}])),
-        ?_assertEqual({true, true, info}, verdicts([node_stopping, unknown, {listed, [<<"a@h">>]}]))
+        ?_assertEqual({true, true, info}, verdicts([unknown, dropped])),
+        ?_assertEqual({false, false, info}, verdicts([unknown, delisted])),
+        ?_assertEqual({false, false, info}, verdicts([running, dropped])),
+        ?_assertEqual({true, true, info}, verdicts([running, unknown, dropped])),
+        ?_assertEqual({true, true, info}, verdicts([node_stopping, unknown, dropped]))
     ].
 
 verdicts(History) ->
@@ -19,7 +19,8 @@ verdicts(History) ->
     {Level, _} = rollcall_absence:dial_failed(b@h, {unknown, none}, world(60000), 60000, Known),
     {rollcall_absence:is_gone(<<"b@h">>, Known), rollcall_absence:is_retired(<<"b@h">>, Known), Level}.
 
-learn({listed, Names}, Known) -> rollcall_absence:checked([<<"b@h">>], {"1", {complete, Names}}, world(0), Known);
+learn(delisted, Known) -> rollcall_absence:mark_unlisted(#{delisted => [<<"b@h">>], dropped => []}, [], Known);
+learn(dropped, Known) -> rollcall_absence:mark_unlisted(#{delisted => [], dropped => [<<"b@h">>]}, [], Known);
 learn(node_stopping, Known) -> rollcall_absence:announced(b@h, node_stopping, Known);
 learn(Reach, Known) -> element(2, rollcall_absence:dial_failed(b@h, {Reach, none}, world(0), 60000, Known)).
 

@@ -38,17 +38,17 @@ peers_that_are_back_at_once_count_and_no_new_one_ends_the_stay_test() ->
     ?assertMatch({stay, _}, again(asked, 9000, connected(c@h, 1, Staying))).
 
 a_connected_node_is_evicted_once_a_minute_test() ->
-    Plan = #{disconnect => [{<<"b@h">>, <<"absent">>}, {<<"c@h">>, <<"absent">>}]},
+    Plan = #{disconnect => [{<<"b@h">>, <<"absent">>}, {<<"c@h">>, <<"absent">>}], left => []},
     {Due, Evicted} = evictions(Plan, world(0, [b@h, d@h]), new()),
     ?assertEqual([{b@h, <<"absent">>}], Due),
     ?assertMatch({[], _}, evictions(Plan, world(59999, [b@h]), Evicted)),
     ?assertMatch({Due, _}, evictions(Plan, world(60000, [b@h]), Evicted)).
 
 the_evictions_of_other_peers_count_from_the_removal_until_the_node_is_listed_again_test() ->
-    Listed = #{disconnect => []},
-    Leaving = Listed#{left => [<<"b@h">>]},
-    Removed = #{disconnect => [{<<"b@h">>, <<"leaving">>}]},
-    Surplus = #{disconnect => [{<<"b@h">>, <<"not_chosen">>}]},
+    Listed = #{disconnect => [], left => []},
+    Leaving = Listed#{left := [<<"b@h">>]},
+    Removed = Listed#{disconnect := [{<<"b@h">>, <<"leaving">>}]},
+    Surplus = Listed#{disconnect := [{<<"b@h">>, <<"not_chosen">>}]},
     Flap = fun(Plan, Before) ->
         {_, Planned} = evictions(Plan, world(0, [b@h]), Before),
         connected(b@h, 0, disconnected(b@h, 0, Planned))

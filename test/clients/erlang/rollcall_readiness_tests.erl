@@ -33,7 +33,8 @@ verdict(Calls, View) ->
 
 %% The view after a plan, and a failed dial of its one peer.
 view(MinPeers, Reach, Cause) ->
-    {ok, Plan} = rollcall_text:plan(list_to_binary(["peers b@h\npolicy ", MinPeers, " yes\nrecheck 1\nstate {}\n"])),
+    Text = ["peers b@h\npolicy ", MinPeers, " yes\nlag 60000\nrevision a\nrecheck 1\nstate {}\n"],
+    {ok, Plan} = rollcall_text:plan(list_to_binary(Text)),
     Planned = rollcall_view:planned(#{connected => []}, Plan, ?WORLD, rollcall_view:new(?WORLD)),
     {_, View} = rollcall_view:dial_failed(b@h, {failed, Reach, Cause, {error, Cause, ""}}, ?WORLD, Planned),
     View.

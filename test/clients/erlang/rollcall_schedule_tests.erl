@@ -36,7 +36,7 @@ a_lease_may_have_a_revision_and_must_be_whole_test() ->
     [?assertEqual(error, rollcall_text:lease(Text)) || Text <- [<<"ttl 5">>, <<"ttl 5\nrevision a">>, <<"ttl 0\n">>]].
 
 a_plan_cannot_set_a_delay_that_no_timer_takes_test() ->
-    Text = <<"recheck 999999999999999999999999\nstate {}\n">>,
+    Text = <<"peers\npolicy - yes\nlag 60000\nrevision a\nrecheck 999999999999999999999999\nstate {}\n">>,
     ?assertMatch({ok, #{recheck := 86400000}}, rollcall_text:plan(Text)).
 
 %% Repeats a step at each deadline, and returns the times between them.

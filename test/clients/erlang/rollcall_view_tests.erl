@@ -19,7 +19,7 @@ formed_follows_the_connections_and_min_peers_without_a_plan_test() ->
     ?assertNot(IsFormed([b@h, guest@h])).
 
 a_failed_request_is_repeated_with_its_dials_but_without_a_refused_state_test() ->
-    Dialled = rollcall_view:dial_succeeded(b@h, plan("", [], new())),
+    Dialled = rollcall_view:dial_succeeded(b@h, plan("peers\npolicy - yes", [], new())),
     {Request, View} = rollcall_view:plan_request(world([]), Dialled),
     Repeat = fun(Code) -> rollcall_view:plan_request(world([]), rollcall_view:plan_failed(Request, Code, View)) end,
     ?assertMatch({Request, _}, Repeat(<<"unreachable">>)),
@@ -89,7 +89,7 @@ a_node_is_settled_only_while_it_has_enough_peers_test() ->
 
 a_drained_node_ends_the_rechecks_only_if_nothing_else_is_pending_test() ->
     HasDrained = fun(Line) ->
-        View = plan(["source one complete\npeers c@h\npolicy - yes\nleft b@h\nrevision a\n", Line], [b@h, c@h], new()),
+        View = plan(["source one complete\npeers c@h\npolicy - yes\nleft b@h\n", Line], [b@h, c@h], new()),
         rollcall_view:has_drained(b@h, world([c@h]), View)
     end,
     Pending = ["delisted c@h", "left b@h c@h", "left a@h b@h", "left", "peers c@h known@h", "source two partial"],
@@ -104,6 +104,11 @@ a_connected_peer_stays_delisted_after_its_removal_is_decided_until_it_is_listed_
     ?assertEqual([], Delisted(says(b@h, leaves, Removed))),
     ?assertEqual([], Delisted(plan("peers b@h\npolicy - yes", [b@h], Removed))).
 
+a_remembered_peer_that_has_left_is_checked_for_a_restart_before_the_first_plan_test() ->
+    Left = says(b@h, leaves, rollcall_view:new(world([b@h]))),
+    ?assertMatch([{b@h, _}], rollcall_view:absent_leavers(world([]), Left)),
+    ?assertEqual([], rollcall_view:absent_leavers(world([]), plan("peers\npolicy - yes", [], Left))).
+
 lose(Node, View) ->
     rollcall_view:disconnected(Node, connection_closed, View).
 
@@ -115,7 +120,8 @@ new() ->
 
 plan(Lines, Connected, Before) ->
     {Request, View} = rollcall_view:plan_request(world(Connected), Before),
-    {ok, Plan} = rollcall_text:plan(iolist_to_binary([Lines, "\nrecheck 1\nstate {\"known@h\":{}}\n"])),
+    Text = [Lines, "\nlag 60000\nrevision a\nrecheck 1\nstate {\"known@h\":{}}\n"],
+    {ok, Plan} = rollcall_text:plan(iolist_to_binary(Text)),
     rollcall_view:planned(Request, Plan, world(Connected), View).
 
 says(Node, Intent, View) ->

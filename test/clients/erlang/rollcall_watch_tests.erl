@@ -22,21 +22,17 @@ a_short_request_follows_a_failure_unless_only_long_polls_fail_test() ->
     ?assertEqual({wait, "1", true}, request(true, Twice)),
     ?assertEqual({wait, "1", false}, request(true, rollcall_watch:plan_failed(Twice))).
 
-a_declined_long_poll_is_not_repeated_test() ->
-    ?assertEqual(plans, mode(planned(?PLAN, [{"rollcall-wait", "no"} | ?HEADERS], at("1")))).
+each_plan_says_whether_its_host_has_long_polling_test() ->
+    Declined = planned(?PLAN, [{"rollcall-wait", "no"} | ?HEADERS], at("1")),
+    ?assertEqual(plans, mode(Declined)),
+    ?assertEqual(long_polls, mode(planned(?PLAN, ?HEADERS, Declined))).
 
-an_older_function_that_declines_twice_is_asked_again_only_after_an_outage_test() ->
-    Decline = fun(Watch) ->
-        {declined, Next} = done({wait, "1", true}, {unchanged, [{"rollcall-wait", "no"}]}, Watch),
-        planned(#{}, ?HEADERS, Next)
-    end,
-    Twice = Decline(Decline(at("1"))),
-    ?assertEqual([long_polls, plans], [mode(Decline(at("1"))), mode(Twice)]),
-    ?assertEqual(long_polls, mode(rollcall_watch:plan_failed(Twice))).
+a_long_poll_that_a_stopping_server_declines_does_not_end_long_polling_test() ->
+    {declined, Watch} = done({wait, "1", true}, {unchanged, [{"rollcall-wait", "no"}]}, at("1")),
+    ?assertEqual(long_polls, mode(Watch)).
 
-renewals_replace_long_polls_while_they_and_the_plans_have_a_revision_test() ->
+renewals_replace_long_polls_while_they_have_a_revision_test() ->
     ?assertEqual(renewals, mode(with_lease())),
-    ?assertEqual(long_polls, mode(planned(#{}, ?HEADERS, with_lease()))),
     {changed, Failed} = renewed(none, with_lease()),
     ?assertEqual(long_polls, mode(Failed)),
     ?assertMatch({unchanged, _}, renewed(none, Failed)).
@@ -58,4 +54,4 @@ with_lease() ->
     planned(?PLAN, ?HEADERS, Watch).
 
 at(Revision) ->
-    rollcall_watch:planned(#{}, [{"rollcall-revision", Revision}], rollcall_watch:new()).
+    rollcall_watch:planned(?PLAN, [{"rollcall-revision", Revision}], rollcall_watch:new()).

@@ -10,10 +10,10 @@
 %% Invariant: silence alone changes nothing that is known about a node.
 -module(rollcall_absence).
 
--export([new/1, connected/2, announced/3, dial_failed/5, retain/3, unchecked/3, checked/4]).
+-export([new/1, connected/2, announced/3, dial_failed/5, retain/3, mark_unlisted/3]).
 -export([retired/1, is_retired/2, is_stopped/2, is_gone/2, is_refusing/2, is_lasting/4, explain/2]).
 -export([has_shut_down/2, has_duplicate/1]).
--export_type([absences/0, members/0]).
+-export_type([absences/0]).
 
 -record(absence, {
     reach = unknown :: rollcall_handshake:reach(),
@@ -28,13 +28,9 @@
     %% The first failed dial since the node was connected or delisted.
     failing_since = none :: none | integer(),
     %% With `delisted', the list may be wrong.
-    listing = listed :: listed | delisted | dropped,
-    %% The revision of the members that `listing' comes from.
-    revision = none :: none | string()
+    listing = listed :: listed | delisted | dropped
 }).
 -opaque absences() :: #{Name :: binary() => #absence{}}.
--type members() :: {Revision :: none | string(), {complete, [binary()]} | unlisted() | unknown}.
--type unlisted() :: {unlisted, Delisted :: [binary()], Dropped :: [binary()]}.
 
 %% The nodes that are already connected have announced their intent before the client could receive it.
 -spec new([node()]) -> absences().
@@ -87,31 +83,18 @@ failing_since(_, _) -> none.
 retain(Peers, Connected, Absences) ->
     maps:with(Peers ++ names(Connected), Absences).
 
-%% The absent nodes that have not been looked up in this revision of the members.
--spec unchecked(none | string(), [node()], absences()) -> [binary()].
-unchecked(Revision, Connected, Absences) ->
-    [Name || {Name, #absence{revision = Own}} <- maps:to_list(absent(Connected, Absences)), Own =/= Revision].
+%% Records which of the absent nodes a plan calls delisted or dropped. All others count as listed.
+-spec mark_unlisted(rollcall_text:plan(), Connected :: [node()], absences()) -> absences().
+mark_unlisted(Plan, Connected, Absences) ->
+    Mark = fun(Name, Absence) -> Absence#absence{listing = listing(Name, Plan)} end,
+    Absent = maps:without(names(Connected), Absences),
+    maps:merge(Absences, maps:map(Mark, Absent)).
 
-%% Records which of these nodes the sources list. Without a complete list, all count as listed.
--spec checked([binary()], members(), rollcall_view:world(), absences()) -> absences().
-checked(Names, {Revision, Members}, #{self := Self, connected := Connected}, Absences) ->
-    Check = fun(Name, Absence) -> Absence#absence{listing = listing(Name, Self, Members), revision = Revision} end,
-    maps:merge(Absences, maps:map(Check, maps:with(Names, absent(Connected, Absences)))).
-
-listing(_, _, unknown) ->
-    listed;
-listing(Name, _, {unlisted, Delisted, Dropped}) ->
+listing(Name, #{delisted := Delisted, dropped := Dropped}) ->
     case {lists:member(Name, Dropped), lists:member(Name, Delisted)} of
         {true, _} -> dropped;
         {false, true} -> delisted;
         {false, false} -> listed
-    end;
-%% A function before 0.5.0 gives only its list, which is believed if it has this node.
-listing(Name, Self, {complete, Members}) ->
-    case {lists:member(Name, Members), lists:member(atom_to_binary(Self), Members)} of
-        {true, _} -> listed;
-        {false, true} -> dropped;
-        {false, false} -> delisted
     end.
 
 -spec retired(absences()) -> [binary()].
@@ -170,9 +153,6 @@ has_duplicate(Absences) ->
 
 find(Name, Absences) ->
     maps:get(Name, Absences, #absence{}).
-
-absent(Connected, Absences) ->
-    maps:without(names(Connected), Absences).
 
 names(Nodes) ->
     [atom_to_binary(Node) || Node <- Nodes].

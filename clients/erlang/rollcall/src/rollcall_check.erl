@@ -88,7 +88,7 @@ connections_across(Replies, Own, Other) ->
 
 peers_of(_, #{peers_outside := Peers}) ->
     Peers;
-%% The node has no client, or one before 0.7.0.
+%% The node has no client.
 peers_of(Member, _) ->
     [Peer || {ok, Peers} <- [call(Member, {erlang, nodes, []}, ?RESPONSE)], Peer <- Peers].
 

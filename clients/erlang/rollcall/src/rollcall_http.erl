@@ -16,7 +16,6 @@
 }.
 -type call() ::
     {plan, map()}
-    | {members}
     | {wait, Revision :: string(), IsLong :: boolean()}
     | {register, Id :: string(), true | map(), rollcall_health:report() | none, WantsRevision :: boolean()}
     | {deregister, Id :: string()}.
@@ -35,7 +34,6 @@
 -define(LARGE, 8000).
 %% A day, as in the agent.
 -define(MAX_RETRY_AFTER, 86400000).
-%% Without the number, the function takes this for a client that uses httpc, and sends no Retry-After with a 503.
 -define(USER_AGENT, "rollcall-erlang/2").
 
 %% Prepares the calls, for as long as the caller lives. Returns an error if this machine has no CA certificates.
@@ -146,7 +144,7 @@ is_heeded(Kind, Status) ->
     Status >= 400 andalso not (rollcall_root:is_starting() andalso rollcall_store:is_first({refused, Kind})).
 
 %% How much longer the server wants no call of this kind, in ms.
--spec retry_after(http(), plan | members | register | wait) -> non_neg_integer().
+-spec retry_after(http(), plan | register | wait) -> non_neg_integer().
 retry_after(#{table := Table}, Kind) ->
     lists:max([0 | [At - now_ms() || {_, At} <- ets:lookup(Table, {retry_at, Kind})]]).
 
@@ -168,8 +166,6 @@ age(Headers) ->
 
 request({plan, Request}) ->
     with_body("POST", "/plan", rollcall_text:plan_request(Request));
-request({members}) ->
-    {"GET", "/members", [], <<>>};
 request({wait, Revision, IsLong}) ->
     {"GET", ["/members", ["?wait=25s" || IsLong]], [{"if-none-match", "W/\"" ++ Revision ++ "\""}], <<>>};
 request({register, Id, Register, Report, WantsRevision}) ->
@@ -191,7 +187,7 @@ send_compressed(#{table := Table} = Http, Kind, {Method, Path, _, Body} = Reques
     case IsCompressed andalso send_authorized(Http, Kind, {Method, Path, Headers, zlib:gzip(Body)}) of
         false ->
             send_authorized(Http, Kind, Request);
-        %% An early function, or a firewall, accepts only JSON.
+        %% A firewall may accept only JSON.
         {415, _, _} ->
             ets:insert(Table, {gzip_refused}),
             send_authorized(Http, Kind, Request);

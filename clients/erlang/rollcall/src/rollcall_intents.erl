@@ -1,9 +1,9 @@
 %% @private Leave notices: nodes tell each other their intent, which is to stay in the cluster or to leave it.
 %%
-%% The process registered as `rollcall_agent' sends `{says, Node, Intent, Pid}' to each node that connects, and to all nodes when the intent
-%% changes. The receiver of `leaves' acknowledges with `heard', and stops dialling that node. Agents use the same messages. Older clients and
-%% agents ignore them. A C node gets none: erl_call, with which a rebar3 release runs its commands, takes any message
-%% for its reply.
+%% The process registered as `rollcall_agent' sends `{says, Node, Intent, Pid}' to each node that connects, and to all
+%% nodes when the intent changes. The receiver of `leaves' acknowledges with `heard', and stops dialling that node.
+%% Agents use the same messages. A C node gets none: erl_call, with which a rebar3 release runs its commands, takes any
+%% message for its reply.
 %%
 %% A notice ends when its node restarts. The new node may have no client, or get no plan, so its peers ask it for its
 %% creation, the number that differs at each start.
@@ -69,8 +69,8 @@ announce_shutdown() ->
     [send({rollcall_agent, Node}, {node_stopping, self()}) || Node <- Nodes],
     await_acks(Nodes).
 
-%% Takes over the client's name until the node ends, because agents and older clients evict a node without it. Also
-%% announces the shutdown to each peer that connects later.
+%% Takes over the client's name until the node ends, because agents evict a node without it. Also announces the
+%% shutdown to each peer that connects later.
 -spec start_placeholder() -> term().
 start_placeholder() ->
     Pid = proc_lib:spawn(fun placeholder/0),

@@ -106,7 +106,7 @@ again(#{is_complete := IsComplete}, Now, #leaving{phase = #left{since = Since} =
     end.
 
 %% Records the disconnects of a plan, and returns those that are due.
--spec evictions(Plan :: map(), rollcall_view:world(), leaving()) -> {[{node(), binary()}], leaving()}.
+-spec evictions(rollcall_text:plan(), rollcall_view:world(), leaving()) -> {[{node(), binary()}], leaving()}.
 evictions(#{disconnect := Disconnects} = Plan, World, Leaving) ->
     due_evictions(World, Leaving#leaving{removals = maps:from_list(Disconnects), departing = departing(Plan, Leaving)}).
 
@@ -119,10 +119,10 @@ due_evictions(#{now := Now, connected := Connected}, #leaving{removals = Removal
     EvictedAt = maps:merge(Recent, maps:from_keys(Nodes, Now)),
     {Due, Leaving#leaving{evicted_at = EvictedAt}}.
 
-departing(#{disconnect := Disconnects} = Plan, #leaving{departing = Before}) ->
+departing(#{disconnect := Disconnects, left := Left}, #leaving{departing = Before}) ->
     Removed = [Name || {Name, Reason} <- Disconnects, Reason =/= <<"not_chosen">>],
     %% A node that is listed as leaving is among the disconnects only while it is connected.
-    Kept = maps:with(Removed ++ maps:get(left, Plan, []), Before),
+    Kept = maps:with(Removed ++ Left, Before),
     maps:merge(maps:from_keys(Removed, rollcall_reconnects:new()), Kept).
 
 %% Whether another node has been reconnected too often to be evicted again.

@@ -1,7 +1,7 @@
 %% @private The peers of the last plan, and what follows from them: the redials, `formed' and `joined'.
 -module(rollcall_peers).
 
--export([new/1, update/4, add/2, remember/3, remembered/1, is_known/2, listed/1, to_redial/3, missing/4, expected/4]).
+-export([new/1, update/3, add/2, remember/3, remembered/1, is_known/2, listed/1, to_redial/3, missing/4, expected/4]).
 -export([forget_verdict/2, reconnects/1, is_formed/3, is_last/3, check_join/3, is_kept_out/3]).
 -export_type([peers/0]).
 
@@ -9,7 +9,7 @@
     listed = [] :: [binary()],
     %% Those of `listed' that no plan has named. They have connected since the last one, or while every source failed.
     remembered = [] :: [binary()],
-    min_peers = none :: non_neg_integer() | none | unknown,
+    min_peers = none :: non_neg_integer() | none,
     reconnect = false :: boolean(),
     was_formed = false :: boolean(),
     %% Whether this node is outside the topology's `hosts'.
@@ -28,26 +28,24 @@
 new(Connected) ->
     remember(Connected, none, #peers{reconnect = true}).
 
-%% `Judged' has the connections in the plan's request, and `Connected' the current ones.
--spec update(map(), [binary()], [node()], peers()) -> peers().
-update(#{formed := Formed, sources := Sources, state := State} = Plan, Judged, Connected, Before) ->
+%% `Judged' has the connections in the plan's request.
+-spec update(rollcall_text:plan(), Judged :: [binary()], peers()) -> peers().
+update(Plan, Judged, Before) ->
+    #{peers := Listed, policy := {MinPeers, Reconnect}, formed := Formed, sources := Sources, state := State} = Plan,
     Outcomes = lists:usort(maps:values(Sources)),
-    Read = read(Plan, Connected, Before),
-    IsOutside = is_map_key(outside, Plan),
-    Peers = Read#peers{was_formed = Formed, is_outside = IsOutside, outcomes = Outcomes, judged = Judged},
+    Peers = #peers{
+        listed = Listed,
+        min_peers = MinPeers,
+        reconnect = Reconnect,
+        was_formed = Formed,
+        is_outside = is_map_key(outside, Plan),
+        outcomes = Outcomes,
+        judged = Judged
+    },
     case Outcomes of
         [<<"failed">>] -> remember_names(unknown(Before#peers.remembered, State), Peers);
         _ -> Peers
     end.
-
-read(#{peers := Listed, policy := {MinPeers, Reconnect}}, _, _) ->
-    #peers{listed = Listed, min_peers = MinPeers, reconnect = Reconnect};
-%% A function before 0.4.0 sends neither line, but its state has the name of each node that it has not forgotten. Its
-%% policy may forbid redials, so there are none.
-read(#{connect := Connect, state := State}, Connected, #peers{listed = Before}) ->
-    Strings = sets:from_list(binary:split(State, <<"\"">>, [global]), [{version, 2}]),
-    Known = [Name || Name <- Before ++ names(Connected), sets:is_element(Name, Strings)],
-    #peers{listed = lists:usort([Name || {Name, _} <- Connect] ++ Known), min_peers = unknown}.
 
 %% Adds peers until the next plan.
 -spec add([node()], peers()) -> peers().
@@ -131,7 +129,6 @@ is_formed(Connected, #peers{min_peers = MinPeers, was_formed = WasFormed, judged
     case MinPeers of
         _ when not WasFormed, not HasGrown -> false;
         none -> Count > 0 orelse (WasFormed andalso Wanted =:= []);
-        unknown -> WasFormed andalso (Count > 0 orelse Wanted =:= []);
         _ -> Count >= MinPeers
     end.
 

@@ -140,13 +140,11 @@ resync([Peer | Others], Report) ->
     failed({resync, node()}, {error, not_synced, io_lib:format(Format, [Peer, More])}, warning, Report).
 
 %% Logs that no source lists this node. That is normal in a deploy, and may be intended.
--spec check_listing(Plan :: map(), report()) -> report().
+-spec check_listing(rollcall_text:plan(), report()) -> report().
 check_listing(#{delisted := Delisted, peers := Peers}, #report{is_listed = WasListed} = Report) ->
     IsListed = not lists:member(atom_to_binary(node()), Delisted),
     [log_unlisted(Peers -- Delisted) || WasListed, not IsListed],
-    Report#report{is_listed = IsListed};
-check_listing(_, Report) ->
-    Report.
+    Report#report{is_listed = IsListed}.
 
 log_unlisted(Listed) ->
     ?LOG_NOTICE(

@@ -5,7 +5,7 @@
 -module(rollcall_view).
 
 -export([new/1, resume/2, plan_request/2, planned/4, plan_failed/3, rest/2, has_lasting_fault/3]).
--export([unchecked/3, checked/4, is_settled/2, has_drained/3, reconnects/1]).
+-export([is_settled/2, has_drained/3, reconnects/1]).
 -export([connected/2, disconnected/3, announced/3, stopping/2, restarted/2, remember/2, add_peers/2]).
 -export([to_dial/3, to_redial/3, awaits_restart/2, dial_succeeded/2, dial_failed/4]).
 -export([count_peers/2, confirm_formed/1, left/1, check_join/2, is_kept_out/2]).
@@ -16,7 +16,7 @@
 
 %% Atoms are never freed, and a node has room for a million.
 -define(MAX_NAMES, 100000).
-%% How long the sources may lag behind a deploy, unless a plan says so (core/health/lag.ts). One before 0.5.0 does not.
+%% How long the sources may lag behind a deploy, until the first plan says so (core/health/lag.ts).
 -define(LAG, 60000).
 
 %% `connected' includes the hidden nodes, and `now' is a monotonic time in ms.
@@ -29,15 +29,15 @@
     disconnects = [] :: rollcall_disconnects:disconnects(),
     %% The function's state of this node, as JSON.
     state = none :: binary() | none,
-    %% The members that the last plan knows to have left. A function before 0.5.0 does not say.
-    left = unknown :: [binary()] | unknown,
+    %% The members that the last plan knows to have left.
+    left = [] :: [binary()],
     %% The peers that the last plan leaves to this node to redial.
     redials = [] :: [binary()],
     %% The peers whose connection has ended although they had not left, and that no plan has seen disconnected.
     lost = [] :: [binary()],
     %% The connected nodes that a plan has called delisted, and that none has wanted as a listed peer since.
     delisted = [] :: [binary()],
-    %% Whether the last plan is known to have no delisted node.
+    %% Whether the last plan has complete sources, and no delisted node.
     lists_all = false :: boolean(),
     sources = #{} :: #{Id :: binary() => Outcome :: binary()},
     lag = ?LAG :: pos_integer(),
@@ -75,30 +75,32 @@ plan_request(#{self := Self, connected := Connected, now := Now}, View) ->
     },
     {Request, View#view{ended = #{}}}.
 
--spec planned(Request :: map(), Plan :: map(), world(), view()) -> view().
+-spec planned(Request :: map(), rollcall_text:plan(), world(), view()) -> view().
 planned(#{connected := Judged}, Plan, #{connected := Connected} = World, View) ->
-    #{state := State, sources := Sources, formed := IsFormed} = Plan,
-    Peers = rollcall_peers:update(Plan, Judged, Connected, View#view.peers),
+    #{state := State, sources := Sources, formed := IsFormed, delisted := Delisted, left := Left, lag := Lag} = Plan,
+    Peers = rollcall_peers:update(Plan, Judged, View#view.peers),
     Absences = rollcall_absence:retain(rollcall_peers:listed(Peers), Connected, View#view.absences),
     Next = View#view{state = State, sources = Sources, is_formed = IsFormed, peers = Peers, absences = Absences},
-    mark_delisted(Plan, World, Next#view{
-        left = maps:get(left, Plan, unknown),
-        lag = maps:get(lag, Plan, ?LAG),
+    mark_unlisted(Plan, World, Next#view{
+        left = Left,
+        lag = Lag,
         redials = [],
         lost = [Name || Name <- View#view.lost, lists:member(Name, Judged)],
-        delisted = next_delisted(Plan, Judged, Next),
-        lists_all = maps:get(delisted, Plan, unknown) =:= [] andalso outcomes(Next) =:= [<<"complete">>]
+        delisted = next_delisted(Delisted, Judged, Next),
+        lists_all = Delisted =:= [] andalso outcomes(Next) =:= [<<"complete">>]
     }).
 
 %% A plan no longer mentions a node once it has decided to remove it, although one with its own client stays connected.
-next_delisted(Plan, Judged, #view{delisted = Before} = View) ->
-    Names = maps:get(delisted, Plan, []) ++ (Before -- listed(View)),
+next_delisted(Delisted, Judged, #view{delisted = Before} = View) ->
+    Names = Delisted ++ (Before -- listed(View)),
     [Name || Name <- lists:usort(Names), lists:member(Name, Judged)].
 
-mark_delisted(#{delisted := Delisted} = Plan, World, View) ->
-    checked(listed(View), {none, {unlisted, Delisted, maps:get(dropped, Plan, [])}}, World, View);
-mark_delisted(_, _, View) ->
-    View.
+mark_unlisted(Plan, #{connected := Connected} = World, #view{absences = Before} = View) ->
+    Absences = rollcall_absence:mark_unlisted(Plan, Connected, Before),
+    case rollcall_absence:retired(Before) -- rollcall_absence:retired(Absences) of
+        [] -> View#view{absences = Absences};
+        _MissingAgain -> count_peers(World, View#view{absences = Absences})
+    end.
 
 %% Takes over the redials of a plan, until the next one.
 -spec rest(Plan :: map(), view()) -> view().
@@ -122,19 +124,6 @@ plan_failed(#{ended := Sent}, Code, #view{ended = Ended} = View) ->
         false -> Next
     end.
 
-%% The absent peers to look up in this revision of the members, after a plan that does not say who is delisted.
--spec unchecked(string() | none, world(), view()) -> [binary()].
-unchecked(Revision, #{connected := Connected}, #view{absences = Absences}) ->
-    rollcall_absence:unchecked(Revision, Connected, Absences).
-
--spec checked([binary()], rollcall_absence:members(), world(), view()) -> view().
-checked(Names, Members, World, #view{absences = Before} = View) ->
-    Absences = rollcall_absence:checked(Names, Members, World, Before),
-    case rollcall_absence:retired(Before) -- rollcall_absence:retired(Absences) of
-        [] -> View#view{absences = Absences};
-        _MissingAgain -> count_peers(World, View#view{absences = Absences})
-    end.
-
 %% What peers do
 
 -spec connected(node(), view()) -> view().
@@ -154,7 +143,7 @@ disconnected(Node, Reason, #view{disconnects = Disconnects, lost = Lost, peers =
     end.
 
 is_leaving(Name, #view{left = Left}) ->
-    Left =/= unknown andalso lists:member(Name, Left).
+    lists:member(Name, Left).
 
 -spec announced({node(), stays | leaves, Sender :: pid()}, world(), view()) -> view().
 announced({Node, Intent, _} = Announcement, #{now := Now}, #view{intents = Intents, absences = Absences} = View) ->
@@ -202,7 +191,7 @@ to_dial(Self, _, #{self := Self}, View) ->
 to_dial(Node, Reason, #{now := Now}, #view{intents = Intents, ended = Ended} = View) ->
     %% A node that a source lists again has the reason `new'.
     case rollcall_intents:has_left(Node, Now, Intents) andalso Reason =/= <<"new">> of
-        %% Only an older function plans this dial, which is reported as failed.
+        %% The notice has arrived after the plan was requested. The function waits for the dial's result.
         true -> {skip, View#view{ended = Ended#{Node => leaving}}};
         false -> {{ok, Node}, View#view{intents = Intents#{Node => stays}}}
     end.
@@ -360,8 +349,8 @@ absent_leavers(#{connected := Connected}, #view{intents = Intents} = View) ->
         may_return(atom_to_binary(Node), View)
     ].
 
-may_return(Name, #view{left = unknown, state = State}) -> rollcall_peers:is_known(Name, State);
-may_return(Name, #view{left = Left} = View) -> lists:member(Name, Left ++ listed(View)).
+may_return(Name, #view{left = Left} = View) ->
+    lists:member(Name, Left ++ listed(View)).
 
 %% Without a plan the node does not know its peers, so it reports nothing.
 -spec health_report(world(), view()) -> rollcall_health:report() | none.

@@ -9,15 +9,16 @@
 -module(rollcall_watch).
 
 -export([new/0, mode/1, defer/1, renewed/2, plan_requested/1, planned/3, plan_failed/1, is_behind/1]).
--export([revision/1, request/2, done/3]).
+-export([request/2, done/3]).
 -export_type([watch/0, renewal/0]).
 
 %% The revision in the last renewal. With `pending' the first one is still to come, and with `none' there will be none.
 -type renewal() :: binary() | pending | none.
 -type request() :: {wait, Revision :: string(), IsLong :: boolean()}.
 -record(watch, {
+    %% The revision of the members in the last plan.
     revision = none :: string() | none,
-    %% The revision that renewals are compared with. It also covers the policy, and a function before 0.5.0 has none.
+    %% The revision that renewals are compared with. It also covers the policy.
     plan_revision = none :: binary() | none,
     renewal = none :: renewal(),
     %% Whether the last renewal calls for a plan, and whether that has been requested.
@@ -26,8 +27,8 @@
     is_deferred = false :: boolean(),
     %% Whether the last plan lacks the change for which it was requested.
     is_behind = false :: boolean(),
-    %% A server that is stopping declines one long poll. Its successor is asked again.
-    long_polls = offered :: offered | declined_once | declined,
+    %% A host without long polling says so with each plan.
+    long_polls = offered :: offered | declined,
     %% How many long polls in a row have failed, while plans have not.
     failures = 0 :: non_neg_integer()
 }).
@@ -63,15 +64,12 @@ renewed(Renewal, #watch{plan_revision = Revision} = Watch) ->
 plan_requested(#watch{change = heard} = Watch) -> Watch#watch{change = requested, is_deferred = false};
 plan_requested(Watch) -> Watch#watch{change = none, is_deferred = false}.
 
--spec planned(Plan :: map(), Headers :: list(), watch()) -> watch().
-planned(Plan, Headers, #watch{change = Change, renewal = Renewal} = Watch) ->
-    Revision = maps:get(revision, Plan, none),
+-spec planned(rollcall_text:plan(), Headers :: list(), watch()) -> watch().
+planned(#{revision := Revision}, Headers, #watch{change = Change, renewal = Renewal} = Watch) ->
     LongPolls =
-        case {Revision, is_declined(Headers)} of
-            {_, true} -> declined;
-            %% A function before 0.5.0 says so only in response to a long poll.
-            {none, false} -> Watch#watch.long_polls;
-            {_, false} -> offered
+        case is_declined(Headers) of
+            true -> declined;
+            false -> offered
         end,
     Watch#watch{
         revision = proplists:get_value("rollcall-revision", Headers, none),
@@ -91,25 +89,20 @@ is_behind(#watch{is_behind = IsBehind}) ->
 
 %% Long polls
 
-%% The revision of the members in the last plan.
--spec revision(watch()) -> string() | none.
-revision(#watch{revision = Revision}) ->
-    Revision.
-
 %% After a failure the request is a short one, which shows a repair at once. If only long polls fail, as behind a proxy
 %% with a short timeout, that would hide the error.
 -spec request(IsFailing :: boolean(), watch()) -> request().
 request(IsFailing, #watch{revision = Revision, failures = Failures}) ->
     {wait, Revision, Failures > 1 orelse not IsFailing}.
 
-%% A host without long polling responds at once, with `declined'. Then the next plan finds the change.
+%% A server that is stopping responds at once, with `declined'. The next plan finds any change, and its successor is
+%% then asked again.
 -spec done(request(), rollcall_http:result(), watch()) -> {changed | unchanged | declined | failed, watch()}.
 done({wait, Asked, IsLong}, Result, #watch{revision = Current, failures = Failures} = Watch) ->
     case outcome(Result, Asked, Current) of
         Outcome when not IsLong -> {Outcome, Watch};
         failed -> {failed, Watch#watch{failures = Failures + 1}};
-        declined when Watch#watch.long_polls =:= offered -> {declined, Watch#watch{long_polls = declined_once}};
-        declined -> {declined, Watch#watch{long_polls = declined}};
+        declined -> {declined, Watch};
         Outcome -> {Outcome, Watch#watch{failures = 0, long_polls = offered}}
     end.
 
