@@ -60,11 +60,11 @@ function hasFrozenQuery({ freezes = false, topology: { observations, intervalMs 
 
 /** Whether the sources may hide nodes from the caller, and nothing would tell it when that ends. */
 function needsPolling(plan: Plan, { topology, isPolled, hasRegistry }: PlanHost): boolean {
-  // A client before 0.5.0 makes no long poll after its node has left.
-  if (plan.leave) return true
   const reports = reportsOf(plan)
   if (reports.some(({ outcome }) => outcome === 'failed')) return true
   if (!isPolled) return false
+  // No peer dials a node that has left, so only its own plan shows that it is listed again.
+  if (plan.leave) return true
   if (reports.some(({ outcome }) => outcome === 'partial')) return true
   // Nodes that start together may all plan before the others have registered. A later node finds them, and dials.
   if (hasRegistry) return Object.values(plan.state.topologies).some(({ clock }) => clock < 2 * topology.intervalMs)

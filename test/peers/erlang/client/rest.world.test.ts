@@ -6,6 +6,7 @@ import { openMemoryStore } from '../../../../functions/stores/memory.ts'
 import { COOKIE } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { defaultRelease as otp } from '../../../support/otp.ts'
+import { missingCommit } from '../../../support/released-source.ts'
 import { complete, createMemoryLog, createScripted, topologiesOf } from '../../../support/scripted.ts'
 import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
@@ -281,6 +282,29 @@ describe('a removal that is not carried out', labSuite(otp), () => {
 })
 
 describe('a client that does not register', labSuite(otp), () => {
+  for (const client of ['current', 'released'] as const) {
+    const skip = client === 'released' && missingCommit()
+    it(`long-polls after its node has left, and rejoins when that is listed again: ${client}`, { skip }, async (t) => {
+      const { lab, second, deploy, requests } = await setUp(t, { hasRegistry: false })
+      deploy({ drain: '1s' }, { interval: '1s' })
+      const [peer, node] = await Promise.all([lab.boot(1, { client: 'none' }), lab.boot(2, { client })])
+      second.say(complete(peer.node, node.node))
+      await lab.start(node, 'register => false')
+      await untilFullMesh([peer, node])
+      const leaving = { node: node.node, status: 'leaving' }
+      second.say(complete(peer.node, leaving))
+      await untilStatus(node, 'left', 'true')
+
+      // This change ends any long poll from before the leave.
+      const before = requests.length
+      second.say(complete(peer.node, lab.name(3), leaving))
+      await until('a new long poll', () => requests.includes('GET', before))
+      second.say(complete(peer.node, node.node))
+      await untilFullMesh([peer, node])
+      assert.equal(await statusOf(node, 'left'), 'false')
+    })
+  }
+
   it('redials a wrong cookie without plans, and makes no long poll on a host that has none', async (t) => {
     const { lab, second, requests } = await setUp(t, { hasLongPoll: false, hasRegistry: false })
     second.say(complete(lab.name(1), lab.name(2)))
