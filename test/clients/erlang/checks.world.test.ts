@@ -6,28 +6,6 @@ import { assertPasses, runEunit } from './checks.ts'
 
 // The release from .ci/otp has Dialyzer, for which Debian needs further packages.
 const DIALYZER_OTP = '29'
-const WITHOUT_DIALYZER = [
-  'rollcall.erl',
-  'rollcall_absence.erl',
-  'rollcall_app.erl',
-  'rollcall_check.erl',
-  'rollcall_client.erl',
-  'rollcall_disconnects.erl',
-  'rollcall_group.erl',
-  'rollcall_handshake.erl',
-  'rollcall_health.erl',
-  'rollcall_http.erl',
-  'rollcall_http_socket.erl',
-  'rollcall_intents.erl',
-  'rollcall_join.erl',
-  'rollcall_mesh.erl',
-  'rollcall_options.erl',
-  'rollcall_parallel.erl',
-  'rollcall_peers.erl',
-  'rollcall_report.erl',
-  'rollcall_start.erl',
-  'rollcall_text.erl',
-]
 
 for (const otp of releases) {
   describe(`the Erlang client on OTP ${otp}`, { skip: missingReleases([otp]) }, () => {
@@ -48,9 +26,8 @@ for (const otp of releases) {
           ok = filelib:ensure_dir(Plt),
           element(1, dialyzer:plt_info(Plt)) =:= ok orelse
             dialyzer:run([{analysis_type, plt_build}, {apps, [erts, kernel, stdlib]}, {output_plt, Plt}]),
-          All = dialyzer:run([{init_plt, Plt}, {files, ["${client.directory}"]}, {warnings, [no_unknown]}]),
-          IsChecked = fun({_, {File, _}, _}) -> not lists:member(filename:basename(File), ${JSON.stringify(WITHOUT_DIALYZER)}) end,
-          [dialyzer:format_warning(Warning) || Warning <- All, IsChecked(Warning)]`
+          Warnings = dialyzer:run([{init_plt, Plt}, {files, ["${client.directory}"]}, {warnings, [no_unknown]}]),
+          [dialyzer:format_warning(Warning) || Warning <- Warnings]`
         assertPasses(otp, client, warnings)
       })
     }
