@@ -84,18 +84,32 @@ for (const kind of HOSTS) {
       assert.deepEqual(first.log.lines, [])
     })
 
-    it('of the last release work through an upgrade of the function', { skip: missingCommit() }, async (t) => {
-      const { root } = await unpackReleased(t)
-      const { join: joinWith } = await import(joinPath(root, 'clients/typescript/index.ts'))
-      const { start, restart } = await openHost(t, kind, { source: root })
-      const released = await start(1, { joinWith })
-      await restart()
-      const newcomer = await start(2)
-      await released.renew()
-      await Promise.all([released.sees(2), newcomer.sees(1)])
-      await newcomer.cluster.leave()
-      await released.sees()
-    })
+    for (const live of [true, false]) {
+      const title = `work beside a service and a gateway of the last release with live: ${live}, through an upgrade`
+      it(title, { skip: missingCommit() }, async (t) => {
+        const { root } = await unpackReleased(t)
+        const { join: joinWith } = await import(joinPath(root, 'clients/typescript/index.ts'))
+        const { start, restart } = await openHost(t, kind, { source: root })
+        const service = await start(1, { joinWith, live })
+        const gateway = await start('the gateway', { joinWith, live, address: null })
+
+        await restart()
+        const newcomer = await start(2)
+        await Promise.all([service.renew(), gateway.renew()])
+        await Promise.all([service.sees(2), gateway.sees(1, 2), newcomer.sees(1)])
+
+        await service.cluster.leave()
+        await newcomer.sees()
+        if (!live) await gateway.renew()
+        await gateway.sees(2)
+
+        const lateGateway = await start('the late gateway', { joinWith, live, address: null })
+        const lateService = await start(3, { joinWith, live })
+        assert.deepEqual([lateGateway.ports(), lateService.ports()], ['2', '2'])
+        await newcomer.sees(3)
+        for (const { cluster } of [gateway, lateGateway, lateService]) assert.equal(cluster.error, undefined)
+      })
+    }
 
     it('renew over a socket without compression, which is closed if they do not read the response', async (t) => {
       const { socket, ticket, closed } = await (await openHost(t, kind)).connect()

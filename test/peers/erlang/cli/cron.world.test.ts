@@ -14,7 +14,9 @@ import { serveLoopback } from '../../../support/loopback.ts'
 import { createMemoryLog } from '../../../support/scripted.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
 
+const ROOT = join(import.meta.dirname, '../../../..')
 const COOKIE = 'cron'
 const NODES = ['a@127.0.0.1', 'b@127.0.0.1', 'c@127.0.0.1']
 // A node that a source stops listing is removed at the next run.
@@ -34,8 +36,8 @@ describe('infra/cron/cron.sh', {
   }
 
   /** Starts the nodes. Each has a directory with its release and the script. */
-  async function startNodes(t: TestContext, url: string, variables = {}, names = NODES) {
-    const script = await readFile(new URL('../../../../infra/cron/cron.sh', import.meta.url), 'utf8')
+  async function startNodes(t: TestContext, url: string, variables = {}, names = NODES, root = ROOT) {
+    const script = await readFile(join(root, 'infra/cron/cron.sh'), 'utf8')
     const cluster = await openCluster(t)
     const epmd = await cluster.epmd()
     return await Promise.all(
@@ -77,6 +79,17 @@ describe('infra/cron/cron.sh', {
     await writeFile(join(first.path, 'plan.txt'), 'state {}\n')
     await assert.rejects(first.run(), { stdout: /^bad_state /m })
     await first.run()
+  })
+
+  test("of the last release registers and connects nodes with today's function", {
+    skip: missingCommit(),
+  }, async (t) => {
+    const { url, close } = await serveSource(0, { registry: { store: 'memory', ttl: '3m' } })
+    t.after(close)
+    const { root } = await unpackReleased(t)
+    const nodes = await startNodes(t, url, {}, NODES.slice(0, 2), root)
+    for (const { run } of [...nodes, ...nodes]) assert.deepEqual({ ...(await run()) }, { stdout: '', stderr: '' })
+    assert.equal(await nodes[0].peers(), '"b@127.0.0.1"')
   })
 
   test('does not register a node that is down, and says if no peer can be connected', async (t) => {

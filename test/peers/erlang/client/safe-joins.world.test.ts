@@ -1,10 +1,11 @@
 // The check before a join must keep out no node that joins safely without it.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { CLI } from '../../../support/cli-process.ts'
 import { COOKIE } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
-import { missingCommit } from '../../../support/released-source.ts'
+import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
 import { until } from '../../../support/until.ts'
 import { filterPackets, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
 import { HOLD_NEXT_DIAL, lossesOf } from './erlang-client.ts'
@@ -129,9 +130,18 @@ for (const otp of joinReleases) {
       assert.equal(await lossesOf(peers), 0)
     })
 
-    it("released clients, in either order, through today's function", { skip: missingCommit() }, async (t) => {
-      const lab = await openLab(t, otp)
+    it('clients of the last release, which keep working through an upgrade of the function', {
+      skip: missingCommit(),
+    }, async (t) => {
+      const { cli } = await unpackReleased(t)
+      const lab = await openLab(t, otp, { cli })
       const peers = await lab.cluster([1, 2], { client: 'released' })
+      await lab.startFunction({ cli: CLI })
+      // The registry was in memory, so the released clients must register again.
+      await until('both registrations', async () => {
+        const { members } = JSON.parse((await lab.get('/v1/topologies/web/members')).body)
+        return members.length === peers.length
+      })
       for (const number of [3, 4]) {
         const added = await lab.boot(number)
         await lab.start(added, PATIENT)
@@ -145,7 +155,10 @@ for (const otp of joinReleases) {
       assert.equal(await lossesOf(peers), 0)
       for (const leaver of [last, peers.pop()]) await leaver.evaluate('rollcall:leave()')
       await untilFullMesh(peers)
-      for (const peer of peers) await untilStatus(peer, 'formed', 'true')
+      for (const peer of peers) {
+        await untilStatus(peer, 'formed', 'true')
+        await untilStatus(peer, 'troubles', '#{}')
+      }
     })
   })
 }

@@ -1,6 +1,8 @@
-// During an upgrade, a released controller and today's run side by side.
+// During an upgrade, agents of the last release run beside today's function and today's agents.
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
+import { COOKIE, openCluster } from '../../../support/cluster.ts'
+import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { missingNamespaces } from '../../../support/namespaces.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
@@ -42,4 +44,52 @@ suite('A controller of the last release and one of today', { skip, timeout: 600_
       for (const { evaluate } of members) assert.equal(await evaluate(NODEDOWNS), '0')
     })
   }
+})
+
+test('cron jobs of the last release work through an upgrade of the function', { skip, timeout: 600_000 }, async (t) => {
+  const { cli } = await unpackReleased(t)
+  const cluster = await openCluster(t, { hosts: 4 })
+  const served = { auth: 'none', topologies: { web: { sources: [{ registry: { store: 'sqlite', ttl: '10m' } }] } } }
+  const { url } = await cluster.serve(4, served, cli)
+
+  async function add(host: number): Promise<Peer> {
+    cluster.configure(host, {
+      node: cluster.nameOf(host),
+      distribution: { beam: { cookie: COOKIE } },
+      topologies: { web: { interval: '1m', sources: [{ function: { url, register: { ttl: '10m' } } }] } },
+      agent: { state: `state-${host}.json` },
+    })
+    const node = await cluster.boot(host, { client: 'none' })
+    await node.evaluate(COUNT_NODEDOWN)
+    return node
+  }
+
+  function run(host: number, command: 'once' | 'leave') {
+    return cluster.runScript(host, cli, '--config', `${host}.json`, '--log-level', 'error', command).ended
+  }
+
+  async function assertQuietRuns(...hosts: number[]): Promise<void> {
+    for (const host of hosts) {
+      const { code, stderr } = await run(host, 'once')
+      assert.deepEqual({ code, stderr }, { code: 0, stderr: '' })
+    }
+  }
+
+  const nodes = [await add(1), await add(2)]
+  // The first job finds no peer yet, and may say so.
+  await run(1, 'once')
+  await assertQuietRuns(2, 1)
+  await untilFullMesh(nodes)
+
+  await cluster.end([4], 'SIGTERM')
+  await cluster.serve(4, served)
+  const newcomer = await add(3)
+  await assertQuietRuns(3, 1, 2)
+  await untilFullMesh([...nodes, newcomer])
+  for (const { evaluate } of nodes) assert.equal(await evaluate(NODEDOWNS), '0')
+
+  assert.equal((await run(3, 'leave')).code, 0)
+  await assertQuietRuns(1, 2)
+  assert.equal(await newcomer.evaluate('nodes()'), '[]')
+  await untilFullMesh(nodes)
 })
