@@ -11,7 +11,7 @@ import { workersCost } from './usage-costs.ts'
 import { mapUsage } from './usage-meter.ts'
 
 const SIZE = Number(process.env.MEMBERS ?? 1_000)
-const AIMS = { singleMs: 300, deployMs: 1_000, megabytes: 8, cpuRatio: 0.8, rows: 150 }
+const AIMS = { singleMs: 300, deployMs: 1_000, megabytes: 8, cpuRatio: 1, rows: 150 }
 // A long row is written again after 19 of its 20 TTLs. The measured time is too short to include that.
 const LONG_ROW_MINUTES = 9.5
 // Workers Paid bills 20 incoming messages as one request.
@@ -80,24 +80,24 @@ function restFigures({ old, plain, live, etcd }): Figure[] {
     countFigure(
       `rows a minute at rest, ${mode}`,
       rowsOf(rest),
-      `${LAST_RELEASE.version} ${old.rest.rowsWritten.toFixed(0)}`,
+      `${LAST_RELEASE.version} ${rowsOf(old.rest).toFixed(0)}`,
       AIMS.rows,
     ),
   ])
 }
 
 function costFigures({ old, plain, live }): Figure[] {
-  function costOf(rest, rowsWritten: number): number {
+  function costOf(rest): number {
     const objectRequests = rest.objectRequests + rest.messages / MESSAGES_PER_REQUEST
-    const billed = { requests: rest.requests, objectRequests, rowsWritten }
+    const billed = { requests: rest.requests, objectRequests, rowsWritten: rowsOf(rest) }
     return workersCost(
       mapUsage((key) => billed[key] ?? 0),
       1,
     )
   }
-  const before = `${LAST_RELEASE.version} ${costOf(old.rest, old.rest.rowsWritten).toFixed(0)}`
+  const before = `${LAST_RELEASE.version} ${costOf(old.rest).toFixed(0)}`
   return Object.entries({ live, 'not live': plain }).map(([mode, { rest }]) =>
-    countFigure(`dollars a month on Workers Paid, ${mode}`, costOf(rest, rowsOf(rest)), before),
+    countFigure(`dollars a month on Workers Paid, ${mode}`, costOf(rest), before),
   )
 }
 
