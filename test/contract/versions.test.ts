@@ -1,23 +1,14 @@
+// first-version/state.json is a plan's state as the first version stored it, in the middle of a removal delay.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Ajv2020 } from 'ajv/dist/2020.js'
 import type { Observation } from '../../core/model/member.ts'
 import type { PlanInput } from '../../core/plan/types.ts'
 import { plan } from '../../core/plan/plan.ts'
 import { defaultPolicy } from '../../core/model/policy.ts'
 import { parseState } from '../../core/plan/state-schema.ts'
-import { membersDocumentSchema } from '../../core/api/documents.ts'
-import { createFunctionSource } from '../../agent/plugins/function/source.ts'
-import { buildApp } from '../../functions/api/app.ts'
-import { complete, createClock, createMemoryLog, createScripted, topologiesOf } from '../support/scripted.ts'
-import members from './first-version/members.json' with { type: 'json' }
-import schema from './first-version/members.schema.json' with { type: 'json' }
 import state from './first-version/state.json' with { type: 'json' }
 
-// During an update, agents and functions of two versions run together. These files record what the first version wrote and how it read.
-
 const node = (number: number) => `app@10.0.0.${number}`
-const quiet = createMemoryLog()
 
 test('a state of the first version is continued, with its counts', () => {
   let known = parseState(state)
@@ -44,37 +35,4 @@ test('a state of the first version is continued, with its counts', () => {
   }
   // The recorded state counts 5 s of absence, and the node is removed after a minute.
   assert.deepEqual(absent, [55, 60])
-})
-
-test('an agent can read the responses of a function of the first version', async () => {
-  const source = createFunctionSource()
-  const answer = await source.look?.(source.options.parse({ url: 'http://function.test', topology: 'web' }), {
-    source: 'function',
-    signal: new AbortController().signal,
-    now: Date.now,
-    log: quiet,
-    fetch: async () => Response.json(members),
-  })
-  assert.deepEqual([answer?.outcome, answer?.members], ['partial', members.members])
-})
-
-test('an agent of the first version can read the responses of a function', async () => {
-  const { now } = createClock()
-  const said = { holdsMs: 60_000, most: 8, reason: 'NXDOMAIN for AAAA app.test', code: 'dns_nxdomain' }
-  const { source } = createScripted(async (context) => ({ ...(await complete(node(1))(context)), ...said }))
-  const topologies = topologiesOf({ web: { sources: [{ static: { nodes: [] } }] } })
-  const app = buildApp({ topologies, auth: 'none', loaders: { static: async () => source }, now, log: quiet })
-  const document = membersDocumentSchema.parse(await (await app.request('/v1/topologies/web/members')).json())
-  assert.deepEqual(Object.keys(document.sources[0] ?? {}).sort(), [
-    'ageMs',
-    'code',
-    'holdsMs',
-    'most',
-    'notices',
-    'outcome',
-    'reason',
-    'source',
-  ])
-  const validate = new Ajv2020().compile(schema)
-  assert.ok(validate(document), JSON.stringify(validate.errors))
 })

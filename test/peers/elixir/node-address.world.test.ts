@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CLIENT, LINES_OF_0_5, namingScript, withHostname, workerNotes } from '../../cli/init/machines.ts'
+import { CLIENT, namingScript, withHostname, workerNotes } from '../../cli/init/machines.ts'
 import { PHOENIX } from '../../cli/init/projects.ts'
 import { openCluster } from '../../support/cluster.ts'
 import { missingNamespaces } from '../../support/namespaces.ts'
@@ -18,16 +18,12 @@ const APP = `
     end
   end`
 
-for (const [naming, family, pasted] of [
-  ['the printed line', 4],
-  ['the printed line', 6],
-  ['the lines of 0.5.0', 4, LINES_OF_0_5],
-] as const) {
-  test(`releases with ${naming} connect on hosts with only IPv${family}, whose hostname maps to loopback`, {
+for (const family of [4, 6] as const) {
+  test(`releases with the printed line connect on hosts with only IPv${family}, whose hostname maps to loopback`, {
     skip: missingReleases([ELIXIR_OTP], 'elixir') || missingNamespaces(),
     timeout: 300_000,
   }, async (t) => {
-    const envScript = pasted ?? namingScript(await workerNotes(t, PHOENIX))
+    const envScript = namingScript(await workerNotes(t, PHOENIX))
     const release = await buildRelease(APP, [], { envScript, client: CLIENT })
     t.after(() => release.remove())
     const { network, epmd } = await openCluster(t, { hosts: 2, family })

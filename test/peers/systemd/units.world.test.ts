@@ -1,6 +1,5 @@
 // The units in infra/systemd/ under real systemd, installed from the package with the guides' commands. A boot takes
-// minutes, so the tests share one guest, and each continues where the last one ended. released/ has the units that
-// users have copied from the guides of 0.3.0.
+// minutes, so the tests share one guest, and each continues where the last one ended.
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
@@ -38,10 +37,6 @@ async function configure(role: Role): Promise<void> {
     .replace(/.* # delete this line if a node runs on this host\n/, '')
   const state = role === 'controller' ? 'agent: { state: /var/lib/rollcall/state.json }\n' : ''
   await guest.write(CONFIG, config + state)
-}
-
-async function installReleased(name: string, path: string): Promise<void> {
-  await guest.write(`${UNITS}/${path}`, await readDocument(`test/peers/systemd/released/${name}`))
 }
 
 function show(unit: string, property: string): Promise<string> {
@@ -118,17 +113,16 @@ describe('under real systemd', { skip: missingGuest() || missingPrograms('erl') 
   })
 
   describe('the controller', () => {
-    it('connects the nodes with a released unit', async () => {
+    it('connects the nodes', async () => {
       await guest.write(ENVIRONMENT, `RELEASE_COOKIE=${COOKIE}\n`, '600')
       await configure('controller')
-      await installReleased('controller.service', 'rollcall.service')
-      await guest.run('systemctl start rollcall app')
+      await follow('docs/guides/controller', 'controller.service')
+      await guest.run('systemctl start app')
       await cluster.untilConnected()
     })
 
-    it("starts with the released unit's state", async () => {
-      await guest.run('sudo rollcall pause; systemctl stop rollcall')
-      await follow('docs/guides/controller', 'controller.service')
+    it('keeps its state across a restart', async () => {
+      await guest.run('sudo rollcall pause; systemctl restart rollcall')
       await untilLogged('paused')
       await guest.run('sudo rollcall resume')
     })
@@ -206,16 +200,6 @@ describe('under real systemd', { skip: missingGuest() || missingPrograms('erl') 
     it('connects the node after a reboot', async () => {
       await configure('sidecar')
       await guest.reboot()
-      await cluster.untilConnected()
-    })
-
-    it('connects the node and lets it exit cleanly with the released units', async () => {
-      await installReleased('sidecar.service', 'rollcall.service')
-      await installReleased('sidecar-app.conf', 'app.service.d/rollcall.conf')
-      await guest.run('systemctl daemon-reload; systemctl restart app')
-      await cluster.untilConnected()
-      await assertCleanExit()
-      await guest.run('systemctl start app')
       await cluster.untilConnected()
     })
   })

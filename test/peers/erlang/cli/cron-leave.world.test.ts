@@ -84,7 +84,7 @@ suite('a node with its own cron job', { skip: missingPrograms('erl', 'epmd'), ti
     }
   })
 
-  test('leaves a lease that an earlier release has taken, but not that of a running agent', async (t) => {
+  test('leaves a lease whose id has no creation, but not that of a running agent', async (t) => {
     const { b, client, runJobs, leave, listed } = await setUp(t)
     await client.register({ node: B, id: 'an-agent' })
     await leave(B)

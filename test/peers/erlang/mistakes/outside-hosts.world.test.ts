@@ -30,7 +30,7 @@ describe('a node outside hosts', labSuite(defaultRelease), () => {
     await untilSays(lab.health, /All 2 members are connected to each other\.\n/)
   })
 
-  it('with a sidecar is not ready alone, and still connects as it did before 0.5.0', async (t) => {
+  it('with a sidecar is not ready alone, and connects to a node inside hosts', async (t) => {
     const lab = await openNameLab(t, 'sidecars', 4)
     await lab.startCentral(REGISTRY, { hosts: PRIVATE_HOSTS })
     const first = await lab.startNode(1, named(1))
