@@ -69,8 +69,7 @@ announce_shutdown() ->
     [send({rollcall_agent, Node}, {node_stopping, self()}) || Node <- Nodes],
     await_acks(Nodes).
 
-%% Takes over the client's name until the node ends, because agents evict a node without it. Also announces the
-%% shutdown to each peer that connects later.
+%% Takes over the client's name until the node ends, to announce the shutdown to each peer that connects later.
 -spec start_placeholder() -> term().
 start_placeholder() ->
     Pid = proc_lib:spawn(fun placeholder/0),
