@@ -1,24 +1,23 @@
 // Reads a YAML or JSON config file. Syntax errors give the position and a likely cause, but never quote the file, which may contain a cookie.
 import { createReadStream } from 'node:fs'
-import { type ErrorCode, isScalar, LineCounter } from 'yaml'
+import { type Document, type ErrorCode, isMap, isScalar, isSeq, LineCounter, visit, type YAMLError } from 'yaml'
 import { configError } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import { otherSyntaxIn } from '../../core/config/text/other-syntax.ts'
-import { fileAt } from '../../core/config/text/positions.ts'
-import { repairPasted, pasteErrorNear } from '../../core/config/text/repair-paste.ts'
-import { documentsOf } from '../../core/config/text/yaml-documents.ts'
-import { valuesOf } from '../../core/config/text/yaml-values.ts'
-import { decodeText } from '../../runtime/decode.ts'
+import { CODE_FENCE, describePasteError } from '../../core/config/text/invisible-characters.ts'
+import { unfilledIn } from '../../core/config/text/placeholders.ts'
+import { fileAt, recordPositions, type TextPosition } from '../../core/config/text/positions.ts'
+import { unquoted, visible } from '../../core/model/parse-name.ts'
+import { documentsOf, offsetOf, valuesOf, type YamlOptions } from './yaml-documents.ts'
 
 // A list of 50,000 nodes has 2 MB. The parser needs two seconds for 4 MB.
 const MAX_BYTES = 4 * 1024 * 1024
 
 /** Reads and parses a file of YAML or JSON. Throws `config` if the file cannot be read, is too large or has a syntax error. */
 export async function readYaml(file: string): Promise<unknown> {
-  return parseYaml(decodeText(await readBytes(file)), file)
+  return parseYaml((await readBytes(file)).toString(), file)
 }
 
-async function readBytes(file: string): Promise<Uint8Array> {
+async function readBytes(file: string): Promise<Buffer> {
   let bytes: Buffer
   try {
     // Avoids node:fs/promises, which costs each agent 1 MB of memory. A pipe has no size, so the limit is enforced while reading.
@@ -33,50 +32,110 @@ async function readBytes(file: string): Promise<Uint8Array> {
   throw configError(file, [], `the file is larger than ${MAX_BYTES} bytes. ${advice}`)
 }
 
-// For these errors the parser's message quotes the text of the file, which may contain a cookie. These messages replace it.
-const QUOTED: Partial<Record<ErrorCode, string>> = {
+// These replace the parser's messages that name its own options, or quote the file, which may contain a cookie.
+const MESSAGES: Partial<Record<ErrorCode, string>> = {
   BAD_DIRECTIVE: 'unknown directive (%)',
   BAD_DQ_ESCAPE: 'unknown escape (\\). Use single quotes, which have no escapes',
+  NON_STRING_KEY: 'a key is not a string. Check for an unfilled template ({{ … }})',
   TAG_RESOLVE_FAILED: 'unknown tag (!). Put the string in quotes',
   UNEXPECTED_TOKEN: 'unexpected characters. Check the indentation, the brackets and the quotes',
 }
 
 const UNQUOTED_AT = 'YAML reserves @ at the start of a key or value. Put it in quotes, as in "@acme/rollcall-nomad": {}'
 
-/** Parses a string of YAML or JSON. Throws `config` for a syntax error. The message never quotes the text, which may contain a cookie. */
-export function parseYaml(raw: string, file: string): unknown {
-  const text = repairPasted(raw)
+// Matches `interval:5s`, but not a URL with `://`.
+const NO_SPACE = /^[\s-]*[^\s:'"#{[-][^\s:'"#{[]*:[^\s/:]/
+
+// What the parser would report with another cause, or read as a part of a value.
+const REFUSED: readonly (readonly [RegExp, string])[] = [
+  // Decoding turns a byte that is not UTF-8 into U+FFFD. UTF-16 has a NUL beside each ASCII character.
+  [/[\0\ufffd]/, 'the file is not UTF-8 text. Save it as UTF-8.'],
+  [CODE_FENCE, 'the file has a code fence. Remove this line.'],
+  [/^[ \t]*-?(?! )[\p{Zs}\p{DI}]/mu, 'the indentation has a no-break space or an invisible character. Use spaces.'],
+]
+
+/**
+ * Parses a string of YAML or JSON, which may have a byte order mark and any line endings. Throws `config` for a syntax
+ * error. The message never quotes the text, which may contain a cookie.
+ */
+export function parseYaml(saved: string, file: string): unknown {
+  const text = saved.replace(/^\ufeff/, '').replace(/\r\n?/g, '\n')
+  for (const [pattern, sentence] of REFUSED) {
+    const offset = text.search(pattern)
+    if (offset >= 0) throw configError(`${file}, line ${text.slice(0, offset).split('\n').length}`, [], sentence)
+  }
   const lineCounter = new LineCounter()
-  const positionAt = (offset: number) => {
+  const positionAt = (offset: number | undefined) => {
+    if (offset === undefined) return undefined
     const { line, col: column } = lineCounter.linePos(offset)
     return { line, column }
   }
-  const refuse = (offset: number, sentence: string): never => {
+  const refuse = (offset: number | undefined, sentence: string): never => {
     throw configError(fileAt(file, positionAt(offset)), [], sentence)
   }
-  const fail = (offset: number, what: string): never => {
-    return refuse(offset, `invalid YAML or JSON: ${what}.`)
+  const options: YamlOptions = {
+    lineCounter,
+    fail: (offset, what) => refuse(offset, `invalid YAML or JSON: ${what}.`),
+    exceed: (offset, limit) => refuse(offset, `the config has ${limit}. See docs/reference/configuration.md#size.`),
   }
-  const exceed = (offset: number | undefined, limit: string): never => {
-    const where = fileAt(file, offset === undefined ? undefined : positionAt(offset))
-    throw configError(where, [], `the config has ${limit}. See docs/reference/configuration.md#size.`)
+  const document = onlyDocumentOf(text, options)
+  requireNoPasteError(document, options)
+  const config = valuesOf(document, options)
+  recordEntries(document.contents, config, positionAt)
+  return normalizeSections(config)
+}
+
+function onlyDocumentOf(text: string, options: YamlOptions): Document.Parsed {
+  const [first, second] = documentsOf(text, options)
+  const document = first as Document.Parsed
+  const error = document.errors[0] ?? document.warnings[0]
+  if (error !== undefined) options.fail(error.pos[0], describeSyntaxError(error, text))
+  if (second !== undefined)
+    options.fail(second.range[0], 'a second document (---) starts here. A config must be a single document')
+  return document
+}
+
+function describeSyntaxError({ code, message, pos: [offset] }: YAMLError, text: string): string {
+  if (code === 'BAD_SCALAR_START' && text[offset] === '@') return UNQUOTED_AT
+  const what = MESSAGES[code] ?? message
+  if (code === 'NON_STRING_KEY') return what
+  const [line = ''] = text.slice(text.lastIndexOf('\n', offset - 1) + 1).split('\n', 1)
+  if (NO_SPACE.test(line)) return `${what}. There is no space after the colon`
+  const cause = unfilledIn(line.trim()) ?? describePasteError(line.trim(), true)
+  return cause === undefined ? what : `${what}. There is ${cause}`
+}
+
+/** Refuses valid YAML that does not mean what it looks like. A key can be any name, so the schema would not notice. */
+function requireNoPasteError(document: Document.Parsed, { fail }: YamlOptions): void {
+  visit(document, {
+    Scalar(role, node) {
+      if (node.type !== 'PLAIN') return
+      const text = String(node.value)
+      if (role === 'key' && unquoted(visible(text)) !== text)
+        fail(offsetOf(node), 'a key has a no-break space, an invisible character or typographic quotes. Type it again')
+      if (/\p{Zs}#/u.test(text))
+        fail(offsetOf(node), 'a no-break space before # makes the comment a part of the value. Use a space')
+    },
+  })
+}
+
+/** Records where the entries of `value` are written. An entry from a merge key has the position of its map. */
+function recordEntries(
+  node: unknown,
+  value: unknown,
+  positionAt: (offset: number | undefined) => TextPosition | undefined,
+): void {
+  if (!isMap(node) && !isSeq(node)) return
+  const entries = isMap(node)
+    ? node.items.map((pair) => ({ name: String(pair.key), key: pair.key, entry: pair.value }))
+    : node.items.map((entry, index) => ({ name: String(index), key: entry, entry }))
+  const parent = fieldsOf(value)
+  const offsets = new Map<string, Record<'key' | 'value', number | undefined>>()
+  for (const { name, key, entry } of entries) {
+    offsets.set(name, { key: offsetOf(key), value: offsetOf(isScalar(entry) ? entry : key) })
+    recordEntries(entry, parent[name], positionAt)
   }
-  const [document, second] = documentsOf(text, { lineCounter, exceed })
-  const { errors = [], warnings = [], contents = null } = document ?? {}
-  const syntaxError = errors[0] ?? warnings[0]
-  // A file without any colon is a single string in YAML, and not a syntax error.
-  const other = otherSyntaxIn(text, syntaxError?.pos[0] ?? (isScalar(contents) ? contents.range[0] : undefined))
-  if (other !== undefined) return refuse(other.offset, other.sentence)
-  if (syntaxError === undefined) {
-    if (second !== undefined)
-      return fail(second.range[0], 'a second document (---) starts here. A config must be a single document')
-    return normalizeSections(valuesOf(contents, { positionAt, fail, exceed }))
-  }
-  if (syntaxError.code === 'BAD_SCALAR_START' && text[syntaxError.pos[0]] === '@')
-    return fail(syntaxError.pos[0], UNQUOTED_AT)
-  const what = QUOTED[syntaxError.code] ?? syntaxError.message
-  const cause = pasteErrorNear(text, syntaxError.pos[0])
-  return fail(syntaxError.pos[0], cause === undefined ? what : `${what}. There is ${cause}`)
+  recordPositions(parent, (key, part) => positionAt(offsets.get(String(key))?.[part]))
 }
 
 /**

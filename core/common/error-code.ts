@@ -21,7 +21,6 @@ export type ErrorCode =
   | 'no_register_scope'
   | 'registry_without_hosts'
   | 'group_by_unused'
-  | 'invalid_utf8'
   | 'reserved_name'
   | 'usage'
   | 'not_formed'

@@ -45,13 +45,8 @@ function hasWrongPort(url: string): boolean {
 export function valueWarnings(values: ConfigValues, warn: Warn): ConfigWarning[] {
   const warnings: ConfigWarning[] = []
   for (const [path, written] of entriesOf(values.raw)) {
-    const key = path.at(-1)
-    if (key === '__proto__') {
+    if (path.at(-1) === '__proto__') {
       warnings.push(warn('reserved_name', path, 'JavaScript reserves this name, so the entry is ignored. Rename it.'))
-    }
-    if ([key, written].some((text) => typeof text === 'string' && text.includes('\ufffd'))) {
-      const sentence = 'a character is not valid UTF-8 and is read as U+FFFD. Save the file as UTF-8.'
-      warnings.push(warn('invalid_utf8', path, sentence))
     }
     if (typeof written === 'string') warnings.push(...textWarnings(written, path, values, warn))
   }

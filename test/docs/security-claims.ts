@@ -325,19 +325,19 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     {
       text: '300,000 values',
       name: 'MAX_VALUES',
-      file: 'core/config/text/yaml-documents.ts',
+      file: 'agent/config/yaml-documents.ts',
       test: 'test/agent/config/read.test.ts',
     },
     {
       text: '1,000,000 YAML tokens',
       name: 'MAX_TOKENS',
-      file: 'core/config/text/yaml-documents.ts',
+      file: 'agent/config/yaml-documents.ts',
       test: 'test/agent/config/read.test.ts',
     },
     {
       text: '100 levels',
       name: 'MAX_DEPTH',
-      file: 'core/config/text/yaml-documents.ts',
+      file: 'agent/config/yaml-documents.ts',
       test: 'test/agent/config/yaml.test.ts',
     },
   ],

@@ -1,6 +1,5 @@
 // Reads the YAML files of a project, whose shape is unknown.
-import { documentsOf } from '../../../core/config/text/yaml-documents.ts'
-import { valuesOf } from '../../../core/config/text/yaml-values.ts'
+import { documentsOf, valuesOf } from '../../../agent/config/yaml-documents.ts'
 import { type Fields, fieldsOf } from '../../../core/sources/kubernetes.ts'
 import type { ProjectFile, ProjectFiles } from './project-files.ts'
 
@@ -33,14 +32,13 @@ export function documentsIn({ file, text }: ProjectFile, files: ProjectFiles, pl
   const options = {
     fail: () => skip(invalid),
     exceed: (_offset: unknown, limit: string) => skip(`it has ${limit}`),
-    positionAt: () => ({ line: 1, column: 1 }),
   }
   const documents: YamlDocument[] = []
   unlessSkipped(() => {
     // With the failsafe schema, a label such as 1.10 stays a string.
-    for (const { errors, contents } of documentsOf(plain, { ...options, schema: 'failsafe' })) {
-      if (errors.length > 0) files.skip(file, invalid)
-      else unlessSkipped(() => documents.push({ file, content: valuesOf(contents, options) }))
+    for (const document of documentsOf(plain, { ...options, schema: 'failsafe' })) {
+      if (document.errors.length > 0) files.skip(file, invalid)
+      else unlessSkipped(() => documents.push({ file, content: valuesOf(document, options) }))
     }
   })
   return documents

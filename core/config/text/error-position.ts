@@ -6,7 +6,6 @@ import { hideCredentials, joinMessages, quoteName } from '../../common/excerpt.t
 import { nodeListAdvice } from './node-list-advice.ts'
 import type { ConfigOrigin } from './interpolation.ts'
 import { describePasteError } from './invisible-characters.ts'
-import { ASSIGNMENT } from './other-syntax.ts'
 import { unfilledIn } from './placeholders.ts'
 import { fileAt, positionOf } from './positions.ts'
 
@@ -44,8 +43,6 @@ function likelyCause(raw: unknown, { path, issue }: OptionErrorFields, env: Conf
   if (expected === 'array' && /^-\w/.test(first)) return 'no space after the dash'
   const needsMap = isKey || expected === 'object' || expected === 'record'
   if (needsMap && /^[\w.-]+:(?![/:])[!-~]/.test(first)) return 'no space after the colon'
-  if ((needsMap || expected === 'array') && ASSIGNMENT.test(first))
-    return 'an = where YAML needs a colon, as in key: value'
   if (above !== undefined) return `not enough indentation to put it under ${quoteName(above)}`
   if (first !== wrong) return undefined
   return (

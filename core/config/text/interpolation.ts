@@ -1,4 +1,4 @@
-// Replaces `${NAME}` in config values, and normalizes the result. This directory deals with the config as text: YAML, positions in the file,
+// Replaces `${NAME}` in config values, and normalizes the result. This directory deals with the config as text: positions in the file,
 // variables, and the damage that copy and paste does.
 import { type ConfigPath, configError, isSecret } from '../../schema/errors.ts'
 import { isInPlugin, isUserKey, ownKeys } from '../../schema/option-path.ts'

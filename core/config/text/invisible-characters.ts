@@ -19,6 +19,9 @@ const NAMES: readonly (readonly [RegExp, string])[] = [
 const SUSPICIOUS = /[^ -~]|^ | $/u
 const QUOTED = /^"[^"]*"$|^'[^']*'$|^`[^`]*`$/
 
+/** Matches a line that opens or closes a block of code in Markdown. */
+export const CODE_FENCE = /^(```|~~~)/m
+
 /** A character that is invisible or looks like another one. */
 export interface PasteError {
   readonly index: number

@@ -11,38 +11,20 @@ function read(text: string) {
 }
 
 describe('a config in another language', () => {
-  it('is rejected with the line and the YAML form of an assignment', () => {
+  it('is rejected with its line, and without the secret in it', () => {
     const lines = {
       'topologies:\n  web:\n    interval = 5s\n    sources: []': 3,
-      [`${WEB}    interval = 5s`]: 4,
       '[topologies.web]\ninterval = "5s"': 2,
-      'interval=5s': 1,
+      [`${WEB}distribution:\n  beam:\n    cookie = zebra`]: 6,
+      'config :libcluster, topologies: []': 1,
     }
     for (const [text, line] of Object.entries(lines)) {
-      assert.throws(() => read(text), {
-        message: new RegExp(`, line ${line}, .* Write interval: 5s, not interval = 5s`),
-      })
-    }
-  })
-
-  it('is named also where YAML reads the assignment as a value, without the secret in it', () => {
-    assert.throws(
-      () => read(`${WEB}distribution:\n  beam:\n    cookie = zebra`),
-      /not shown here\. There is an = where YAML needs a colon/,
-    )
-  })
-
-  it('is rejected with a pointer to init if it is the config of libcluster', () => {
-    for (const text of [
-      'config :libcluster,\n  topologies: [\n    a: [strategy: A]\n  ]',
-      'config :libcluster, topologies: []',
-    ]) {
-      assert.throws(() => read(text), /line 1, column 1: This is Elixir code.* Run rollcall init/)
+      assert.throws(() => read(text), { code: 'config', message: new RegExp(`, line ${line}, (?!.*zebra)`) })
     }
   })
 
   it('may be a script inside a valid config', () => {
-    const script = '          - |\n            config :shop, a: 1\n            nodes = 5\n'
+    const script = '          - |\n            config :shop, a: 1\n            ```\n'
     assert.ok(read(`topologies:\n  web:\n    sources:\n    - exec:\n        command:\n${script}`))
   })
 })
@@ -53,8 +35,26 @@ describe('a small file that expands too much', () => {
       assert.throws(() => read(level.repeat(200)), /line 1, .* more than 100 levels/)
   })
 
-  it('is rejected at the alias that makes its strings too long', () => {
+  it('is rejected if aliases make its strings too long', () => {
     const text = `x-long: &long ${'a'.repeat(100_000)}\nx-all: [${'*long, '.repeat(400)}]`
-    assert.throws(() => read(text), /line 2, .* more than 33554432 characters/)
+    assert.throws(() => read(text), /more than 33554432 characters/)
+  })
+})
+
+describe('an alias', () => {
+  it('means the last anchor with its name', () => {
+    const text = 'a: &outer [&x 1]\nb: &x 2\nc: *outer\nd: *x'
+    assert.deepEqual(parseYaml(text, file), { a: [1], b: 2, c: [1], d: 2 })
+  })
+
+  it('cannot nest values deeper than the text could', () => {
+    const levels = Array.from({ length: 110 }, (_, index) => `a${index + 1}: &a${index + 1} { a: *a${index} }`)
+    assert.throws(() => parseYaml(`a0: &a0 1\n${levels.join('\n')}`, file), /more than 100 levels/)
+  })
+})
+
+describe('a config that a program has decoded itself', () => {
+  it('may still have its byte order mark and CRLF', () => {
+    assert.deepEqual(parseYaml('\ufeffa: |\r\n  one\r\n  two\r\n', file), { a: 'one\ntwo\n' })
   })
 })

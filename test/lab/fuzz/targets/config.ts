@@ -4,7 +4,6 @@ import { parseYaml } from '../../../../agent/config/yaml.ts'
 import { SOURCES } from '../../../../cli/config/sources.ts'
 import { type Config, parseConfig } from '../../../../core/config/config.ts'
 import { RollcallError } from '../../../../core/common/error.ts'
-import { decodeText } from '../../../../runtime/decode.ts'
 import { exampleOf } from '../../../support/source-examples.ts'
 import type { Target } from '../target.ts'
 
@@ -111,7 +110,7 @@ export function configTarget(): Target {
     run(input) {
       // The YAML parser takes a second for some texts of 64 kB. That is no risk, because the operator writes the file.
       if (input.length > MAX_BYTES) return
-      const text = decodeText(input)
+      const text = new TextDecoder().decode(input)
       const raw = attempt(() => parseYaml(text, file), LITERAL)
       const config = raw === undefined ? undefined : read(raw)
       if (config === undefined) return
