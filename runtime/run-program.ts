@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { RollcallError } from '../core/common/error.ts'
 import { firstLine } from '../core/common/excerpt.ts'
 import { secretsOf, withoutSecrets } from '../core/schema/redact.ts'
-import { decodeText } from './decode.ts'
+import { decodeUtf8 } from './utf8.ts'
 import { isTimedOut, withTimeout } from './with-timeout.ts'
 
 /** The limits of one run. */
@@ -26,18 +26,26 @@ const KILL_AFTER_MS = 1_000
  * 0), `program_output` (too much output), `timeout`, or the signal's reason. A program that still runs then is killed, together with
  * the processes that it started.
  */
-export async function runProgram(command: readonly string[], options: ProgramOptions): Promise<string> {
+export async function runProgram(command: readonly string[], options: ProgramOptions): Promise<Buffer> {
   const { signal, timeoutMs } = options
   signal.throwIfAborted()
   return withTimeout({ ms: timeoutMs, signal }, (limit) => run(command, { ...options, signal: limit }))
 }
 
+/** Like {@link runProgram}, for output that is text. Also throws `bad_output` if that is not UTF-8. */
+export async function readProgramOutput(command: readonly string[], options: ProgramOptions): Promise<string> {
+  const text = decodeUtf8(await runProgram(command, options))
+  if (text !== undefined) return text
+  const advice = 'If it prints a file, save that file as UTF-8.'
+  throw new RollcallError('bad_output', `The output of ${command[0]} is not UTF-8 text. ${advice}`)
+}
+
 async function run(
   command: readonly string[],
   { signal, timeoutMs, template = command }: ProgramOptions,
-): Promise<string> {
+): Promise<Buffer> {
   const [file = '', ...args] = command
-  const { promise, resolve, reject } = Promise.withResolvers<string>()
+  const { promise, resolve, reject } = Promise.withResolvers<Buffer>()
   // The program gets its own process group, so that the processes that it starts can be killed with it.
   const child: ChildProcess = spawn(file, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true })
   child.once('error', (cause: NodeJS.ErrnoException) => {
@@ -79,7 +87,7 @@ async function run(
   })
   child.once('close', (code, killedBy) => {
     if (reason !== undefined) return reject(reason)
-    if (code === 0) return resolve(decodeText(Buffer.concat(output)))
+    if (code === 0) return resolve(Buffer.concat(output))
     const detail = firstLine(withoutSecrets(errorOutput, secretsOf({ command: template })))
     const ending = killedBy === null ? `exited with code ${code}` : `was killed by ${killedBy}`
     const message = `${file} ${ending}${detail ? `: ${detail}` : '.'}`

@@ -1,23 +1,37 @@
 import { type ErrorCode, RollcallError } from '../core/common/error.ts'
-import { visible } from '../core/model/parse-name.ts'
-import { decodeText } from './decode.ts'
+import { CODE_FENCE, describePasteError } from '../core/config/text/invisible-characters.ts'
+import { decodeUtf8, NOT_UTF8 } from './utf8.ts'
 
 /** Reads a file that holds one value, such as a mounted secret. Throws `code`, with the sentence `advice` at the end of the message. */
 export async function readValue(file: string, code: ErrorCode, advice: string): Promise<string> {
   // An import would cost each agent 1 MB of memory, also one without such a file.
   const { readFile } = process.getBuiltinModule('node:fs/promises')
-  try {
-    return visible(decodeText(await readFile(file))).trim()
-  } catch (cause) {
-    const { code: got } = cause as NodeJS.ErrnoException
-    throw new RollcallError(code, `Cannot read ${file} (${got}). ${advice}`, { cause })
-  }
+  const bytes = await readFile(file).catch((cause: NodeJS.ErrnoException) => {
+    throw new RollcallError(code, `Cannot read ${file} (${cause.code}). ${advice}`, { cause })
+  })
+  const text = decodeUtf8(bytes)
+  if (text === undefined) throw new RollcallError(code, `${file} ${NOT_UTF8} ${advice}`)
+  return text.trim()
 }
 
 /** Reads a file with a token. Throws `token_unreadable`. */
 export async function readTokenFile(file: string, advice: string): Promise<string> {
   const token = await readValue(file, 'token_unreadable', advice)
-  // Any other text would get into a header.
-  if (/^[!-~]+$/.test(token)) return token
-  throw new RollcallError('token_unreadable', `${file} does not contain a valid token. ${advice}`)
+  const problem = findValueProblem(token) ?? findTokenProblem(token)
+  if (problem === undefined) return token
+  throw new RollcallError('token_unreadable', `${file} does not contain a valid token: it ${problem}. ${advice}`)
+}
+
+/** Says why the trimmed text of a file is not one value, to follow the name of the file. It quotes nothing. */
+export function findValueProblem(text: string): string | undefined {
+  if (text === '') return 'is empty'
+  if (CODE_FENCE.test(text)) return 'has a code fence'
+  return text.includes('\n') ? 'has several lines' : undefined
+}
+
+/** A token goes into a header, so it is printable ASCII without spaces. */
+function findTokenProblem(token: string): string | undefined {
+  const pasteError = describePasteError(token, true)
+  if (pasteError !== undefined) return `has ${pasteError}`
+  return token.includes(' ') ? 'has a space inside' : undefined
 }

@@ -1,8 +1,9 @@
 import { readFileSync, statSync } from 'node:fs'
 import { RollcallError } from '../../core/common/error.ts'
-import { decodeText } from '../../runtime/decode.ts'
+import { decodeUtf8 } from '../../runtime/utf8.ts'
+import { findValueProblem } from '../../runtime/value-file.ts'
 
-// A cookie is an atom of at most 255 characters. This leaves room for UTF-16 and line breaks.
+// A cookie is an atom of at most 255 characters. This leaves room for line breaks and characters beyond ASCII.
 const MAX_BYTES = 1_024
 
 /**
@@ -13,11 +14,12 @@ const MAX_BYTES = 1_024
  */
 export function readCookieFile(file: string): [string, ...string[]] {
   const bytes = readSmallFile(file)
-  const trimmed = decodeText(bytes).trim()
-  if (trimmed === '') throw unusable(file, 'is empty')
-  if (trimmed.includes('\n')) throw unusable(file, 'has several lines')
+  const trimmed = decodeUtf8(bytes)?.trim()
+  if (trimmed === undefined) throw unusable(file, 'is not UTF-8 text')
+  const problem = findValueProblem(trimmed)
+  if (problem !== undefined) throw unusable(file, problem)
   const exact = bytes.toString()
-  return exact !== trimmed && exact.startsWith(trimmed) && !exact.includes('\0') ? [trimmed, exact] : [trimmed]
+  return exact !== trimmed && exact.startsWith(trimmed) ? [trimmed, exact] : [trimmed]
 }
 
 function readSmallFile(file: string): Buffer {

@@ -6,6 +6,8 @@ import { type Config, parseConfig } from '../../core/config/config.ts'
 import { locatedError } from '../../core/config/text/error-position.ts'
 import { valueAt, variableOf } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
+import { decodeUtf8 } from '../../runtime/utf8.ts'
+import { findValueProblem } from '../../runtime/value-file.ts'
 import { readCookieFile } from './cookie-file.ts'
 import { fieldsOf, readYaml } from './yaml.ts'
 
@@ -123,8 +125,16 @@ function findCookieFile({
 
 function readOwnCookie(env: NodeJS.ProcessEnv): string | undefined {
   const file = findCookieFile(env)
+  if (file === undefined) return undefined
+  const cookie = decodeUtf8(readCookieBytes(file))?.trimEnd()
+  const problem = cookie === undefined ? 'is not UTF-8 text' : findValueProblem(cookie)
+  if (problem === undefined) return cookie
+  throw new RollcallError('config', `${file} ${problem}. Write only the cookie into it, or set RELEASE_COOKIE.`)
+}
+
+function readCookieBytes(file: string): Buffer {
   try {
-    return file && readFileSync(file, 'utf8').trimEnd()
+    return readFileSync(file)
   } catch (cause) {
     // `sudo erl` creates a cookie file that only root can read.
     const { code } = cause as NodeJS.ErrnoException

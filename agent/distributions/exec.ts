@@ -5,7 +5,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import { excerpt } from '../../core/common/excerpt.ts'
 import { hostOf, isNodeName, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
 import { readNodeLines } from '../../core/model/node-list.ts'
-import { runProgram } from '../../runtime/run-program.ts'
+import { readProgramOutput, runProgram } from '../../runtime/run-program.ts'
 import type { NodeDistribution } from './distribution.ts'
 
 // Every plan needs the list and waits at most 10 s for it. The other calls can also be aborted by their caller.
@@ -32,7 +32,7 @@ export function createExecDistribution(
   const closing = new AbortController()
 
   async function list(): Promise<NodeName[]> {
-    const text = await runProgram(config.list, { signal: closing.signal, timeoutMs: LIST_TIMEOUT_MS })
+    const text = await readProgramOutput(config.list, { signal: closing.signal, timeoutMs: LIST_TIMEOUT_MS })
     const names = readNodeLines(text)
     // Do not skip a line without a name: it may be a connection, which would then look lost.
     const bad = names.find((name) => !/^[!-~]+@[!-~]+$/.test(name))

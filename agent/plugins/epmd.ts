@@ -6,7 +6,7 @@ import { listNames } from '../../core/common/excerpt.ts'
 import { canonicalHost, hostOf } from '../../core/model/node-name.ts'
 import { type EpmdSourceOptions, epmdOptionsSchema, nodesAt, readHosts } from '../../core/sources/epmd.ts'
 import { type ParsedResponse, outcomeOf, together } from '../../core/sources/outcome.ts'
-import { decodeText } from '../../runtime/decode.ts'
+import { decodeUtf8, NOT_UTF8 } from '../../runtime/utf8.ts'
 import type { Source, SourceContext } from '../../sources/source.ts'
 import { epmdPortIn, registeredNames } from '../../beam/epmd/client.ts'
 import type { SocketSeam } from '../../beam/open-socket.ts'
@@ -90,15 +90,18 @@ async function readHostsFile(file: string, { env, directory }: HostsFileSearch):
   const directories = [directory, env.HOME, env.ROOTDIR ?? env.ERL_ROOTDIR].filter((each) => each !== undefined)
   const paths = [...new Set(directories.map((each) => resolve(each, file)))]
   for (const path of paths) {
-    const content = await readIfExists(path)
-    if (content !== undefined) return readHosts(content, path)
+    const bytes = await readIfExists(path)
+    if (bytes === undefined) continue
+    const content = decodeUtf8(bytes)
+    if (content === undefined) throw new RollcallError('hosts_file_malformed', `${path} ${NOT_UTF8}`)
+    return readHosts(content, path)
   }
   throw new RollcallError('hosts_file_missing', `Hosts file not found at ${paths.join(' or ')}.`)
 }
 
-async function readIfExists(path: string): Promise<string | undefined> {
+async function readIfExists(path: string): Promise<Buffer | undefined> {
   try {
-    return decodeText(await readFile(path))
+    return await readFile(path)
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined

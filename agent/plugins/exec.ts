@@ -7,7 +7,7 @@ import { type Outcome, outcomeOf } from '../../core/sources/outcome.ts'
 import { hasMarkup, isFlatList, readNodeLines, withoutMarkup } from '../../core/model/node-list.ts'
 import { readName } from '../../core/model/parse-name.ts'
 import type { Source } from '../../sources/source.ts'
-import { runProgram } from '../../runtime/run-program.ts'
+import { readProgramOutput } from '../../runtime/run-program.ts'
 
 /**
  * Runs a program and reads the nodes that it prints: a list as `readNodeLines` reads it, or JSON. The JSON is a list of
@@ -18,7 +18,7 @@ export const execSource: Source<ExecOptions> = {
   options: execOptionsSchema,
   async look({ command, timeout }, { source, signal, now }) {
     const at = now()
-    const text = await runProgram(command, { signal, timeoutMs: timeout })
+    const text = await readProgramOutput(command, { signal, timeoutMs: timeout })
     return { source, at, ...parseOutput(text) }
   },
 }

@@ -5,7 +5,7 @@ import { basename, join } from 'node:path'
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { parseJson } from '../../core/common/json.ts'
-import { decodeText } from '../../runtime/decode.ts'
+import { decodeUtf8, NOT_UTF8 } from '../../runtime/utf8.ts'
 
 /** Where `init` can deploy a discovery function. */
 export const FUNCTION_HOSTS = ['worker', 'lambda', 'serve'] as const
@@ -132,10 +132,16 @@ export function readJsonFile(file: string, parse: (text: string) => unknown = pa
   return fieldsOf(value)
 }
 
-/** Reads a text file, however it is encoded. Throws `config` if it cannot be read. */
+/** Reads a text file. Throws `config` if it cannot be read or is not UTF-8. */
 export function readTextFile(file: string): string {
+  const text = decodeUtf8(readBytes(file))
+  if (text === undefined) throw new RollcallError('config', `${file} ${NOT_UTF8}`)
+  return text
+}
+
+function readBytes(file: string): Buffer {
   try {
-    return decodeText(readFileSync(file))
+    return readFileSync(file)
   } catch (cause) {
     throw new RollcallError('config', `Cannot read ${file} (${(cause as NodeJS.ErrnoException).code}).`, { cause })
   }

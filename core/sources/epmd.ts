@@ -6,7 +6,7 @@ import { portNumber } from '../model/member-schema.ts'
 import { isErlangName, nodeName } from '../model/node-name.ts'
 import { matches } from '../common/glob.ts'
 import { singleValue, name, text, timeout } from '../schema/fields.ts'
-import { expectedName, visible, withPlainQuotes } from '../model/parse-name.ts'
+import { expectedName } from '../model/parse-name.ts'
 import type { SourceDescription } from './description.ts'
 import { type ParsedResponse, collect, parseMember } from './outcome.ts'
 
@@ -64,8 +64,7 @@ const DOT = /\.(?=[\s%]|$)/y
  * `hosts_file_malformed` with the line: like OTP, it reads the whole file or nothing.
  * https://www.erlang.org/doc/apps/kernel/net_adm.html#host_file/0
  */
-export function readHosts(raw: string, file: string): string[] {
-  const content = withPlainQuotes(visible(raw))
+export function readHosts(content: string, file: string): string[] {
   const hosts: string[] = []
   let at = 0
   const take = (pattern: RegExp): RegExpExecArray | null => {

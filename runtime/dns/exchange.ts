@@ -2,8 +2,7 @@
 // Node.js modules are loaded with `getBuiltinModule`, not imported, because `rollcall/functions` must also bundle for hosts that lack them.
 import { RollcallError } from '../../core/common/error.ts'
 import type { HostPort } from '../../core/common/host-port.ts'
-import { visible } from '../../core/model/parse-name.ts'
-import { decodeText } from '../decode.ts'
+import { decodeUtf8, NOT_UTF8 } from '../utf8.ts'
 import { parseResolvConf, type SystemResolver, systemResolver } from './resolv-conf.ts'
 
 const HEADER_BYTES = 12
@@ -29,14 +28,16 @@ export async function exchange(server: string, packet: Uint8Array, signal: Abort
 
 /** Reads /etc/resolv.conf. Without that file the nameserver is the local machine, see resolv.conf(5). */
 export async function resolvConf(): Promise<SystemResolver> {
-  return systemResolver(parseResolvConf(await readResolvConf()))
+  const text = decodeUtf8(await readResolvConf())
+  if (text === undefined) throw new RollcallError('config', `/etc/resolv.conf ${NOT_UTF8}`)
+  return systemResolver(parseResolvConf(text))
 }
 
-async function readResolvConf(): Promise<string> {
+async function readResolvConf(): Promise<Uint8Array> {
   try {
-    return visible(decodeText(await process.getBuiltinModule('node:fs/promises').readFile('/etc/resolv.conf')))
+    return await process.getBuiltinModule('node:fs/promises').readFile('/etc/resolv.conf')
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return ''
+    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return new Uint8Array()
     const message = 'Cannot read /etc/resolv.conf. Check its permissions, or set `server`.'
     throw new RollcallError('config', message, { cause: error })
   }

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { decodeText } from '../../../runtime/decode.ts'
 import { yieldToLoop } from '../../../runtime/clock.ts'
+import { decodeUtf8 } from '../../../runtime/utf8.ts'
 
 /** Where a search stops. */
 interface SearchLimits {
@@ -70,9 +70,9 @@ export function openProject(root: string): ProjectFiles {
       if (!entry.isFile()) skipped.set(file, 'it is not a regular file')
       else if (entry.size > MAX_BYTES) skipped.set(file, 'it is larger than 1 MB')
       else {
-        const text = decodeText(readFileSync(join(root, file)))
-        if (!text.includes('\0')) return [{ file, text }]
-        skipped.set(file, 'it is not text')
+        const text = decodeUtf8(readFileSync(join(root, file)))
+        if (text !== undefined) return [{ file, text }]
+        skipped.set(file, 'it is not UTF-8 text')
       }
     } catch (error) {
       skipped.set(file, ABSENT.has(codeOf(error)) ? 'it does not exist' : `it cannot be read (${codeOf(error)})`)

@@ -163,7 +163,7 @@ function newFiles(
     `$1"file:${archive.file}"`,
   )
   if (after === before && dependency !== `file:${archive.file}`) {
-    throw new RollcallError('usage', `Cannot edit the line of rollcall in ${manifest}. Save the file as UTF-8.`)
+    throw new RollcallError('usage', `Cannot edit the line of rollcall in ${manifest}. Write its key as "rollcall".`)
   }
   const clientFiles = client === 'none' ? [] : Object.entries(TEMPLATES.client)
   return [

@@ -15,7 +15,6 @@ test('a cookie file is read as people save it, and one without a cookie is rejec
     ['secret', ['secret']],
     ['secret\n', ['secret', 'secret\n']],
     ['\uFEFFsecret\r\n', ['secret']],
-    [Buffer.from('\uFEFFsecret\r\n', 'utf16le'), ['secret']],
   ] as const) {
     await writeFile(file, saved)
     assert.deepEqual(readCookieFile(file), cookies)
@@ -23,6 +22,11 @@ test('a cookie file is read as people save it, and one without a cookie is rejec
   for (const [saved, message] of [
     [' \n', /is empty/],
     ['one\ntwo\n', /has several lines/],
+    ['one\rtwo', /has several lines/],
+    ['```\nsecret\n```\n', /has a code fence/],
+    [Buffer.from('\uFEFFsecret', 'utf16le'), /cookie is not UTF-8/],
+    [Buffer.from('secret', 'utf16le'), /cookie is not UTF-8/],
+    [Buffer.from('sécret', 'latin1'), /cookie is not UTF-8/],
   ] as const) {
     await writeFile(file, saved)
     assert.throws(() => readCookieFile(file), { code: 'config', message })

@@ -59,8 +59,10 @@ describe('a config file', () => {
     await mkdir(join(config, 'erlang'), { recursive: true })
     await writeFile(join(config, 'erlang/.erlang.cookie'), 'OF-THE-CONFIG\n')
     assert.equal(await cookieWith({}), 'OF-THE-CONFIG')
-    await writeFile(join(directory.path, '.erlang.cookie'), 'OF-THE-HOME\r\n')
+    await writeFile(join(directory.path, '.erlang.cookie'), '\ufeffOF-THE-HOME\r\n')
     assert.equal(await cookieWith({ XDG_CONFIG_HOME: config }), 'OF-THE-HOME')
+    await writeFile(join(directory.path, '.erlang.cookie'), 'OF-THE-HOME', 'utf16le')
+    await assert.rejects(cookieWith({}), { code: 'config', message: /\.erlang\.cookie is not UTF-8/ })
     assert.equal(await cookieWith({ RELEASE_COOKIE: 'of-the-release' }), 'of-the-release')
   })
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync } from 'node:fs'
-import { watch } from 'node:fs/promises'
+import { watch, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { execSource, parseOutput } from '../../../agent/plugins/exec.ts'
@@ -165,10 +165,20 @@ test('a member that the program prints wrongly is named with its field, and null
   assert.deepEqual(parseOutput(printed), { outcome: 'complete', members: [{ node: B, status: 'up' }] })
 })
 
-test('a program may print in UTF-16, as PowerShell does', async () => {
-  const printed = `process.stdout.write(Buffer.from('\\ufeff${B}\\r\\n${C}\\r\\n', 'utf16le'))`
-  const observation = await look(`exec "${process.execPath}" -e "${printed}"`)
-  assert.deepEqual(nodesOf(observation), [B, C])
+test('a list may have a byte order mark and any line endings, but must be UTF-8', async (t) => {
+  const directory = await createDirectory(t)
+  const file = join(directory, 'nodes.txt')
+  const read = async (content: string | Buffer) => {
+    await writeFile(file, content)
+    return await look(`cat "${file}"`)
+  }
+  const text = `# Zürich\n${B}\n${C}\n`
+  for (const copy of [`\ufeff${text}`, text.replaceAll('\n', '\r\n'), text.replaceAll('\n', '\r')]) {
+    assert.deepEqual(nodesOf(await read(copy)), [B, C])
+  }
+  for (const copy of [Buffer.from(`\ufeff${B}`, 'utf16le'), Buffer.from(B, 'utf16le'), Buffer.from(text, 'latin1')]) {
+    assert.match(JSON.stringify(await read(copy)), /"failed".*not UTF-8/)
+  }
 })
 
 test('a name with a port is a member', () => {
@@ -215,7 +225,7 @@ sourceContract({
     'a line that is not a name': prints(`${B}\nwarning: no route to ${C}\n`, { nodes: [B] }),
     'a name without host': prints(`["${B}", "c@"]`, { nodes: [B] }),
     'a member of a wrong type': prints(`["${B}", {"node":7}, null, [[]]]`, { nodes: [B] }),
-    'a name with a NUL byte': prints(`${B}\nc@10.0.0.3\0`, { nodes: [B] }),
+    'a name with a control character': prints(`${B}\nc@10.0.0.3\x07`, { nodes: [B] }),
   },
   failing: {
     'an exit of 1': () => ({ options: { command: ['false'] }, code: 'program_failed' }),

@@ -105,12 +105,7 @@ describe('rollcall init finds the nodes as the project does', () => {
     }
   })
 
-  it('in files with a byte order mark, CRLF or UTF-16', async (t) => {
-    const encodings: Record<string, (text: string) => Uint8Array> = {
-      'UTF-8': (text) => Buffer.from(text),
-      'UTF-16LE': (text) => Buffer.from(text, 'utf16le'),
-      'UTF-16BE': (text) => Buffer.from(text, 'utf16le').swap16(),
-    }
+  it('in files with a byte order mark and CRLF', async (t) => {
     const release = { ...PHOENIX, 'rel/env.sh.eex': 'export RELEASE_NODE=shop-$HOSTNAME@$POD_IP\nRELEASE_COOKIE=c\n' }
     for (const project of [
       { ...release, 'config/prod.exs': libcluster('Cluster.Strategy.DNSPoll', 'query: "a.io"\n') },
@@ -118,14 +113,17 @@ describe('rollcall init finds the nodes as the project does', () => {
       { ...release, 'app.yaml': deployment('shop'), 'kustomization.yaml': 'namespace: a\nresources:\n- app.yaml\n' },
     ]) {
       const { files, output } = await init(t, project)
-      for (const [encoding, encode] of Object.entries(encodings)) {
-        const saved = Object.entries(project).map(([name, text]) => [
-          name,
-          encode(`\uFEFF${text.replaceAll('\n', '\r\n')}`),
-        ])
-        const first = await init(t, Object.fromEntries(saved))
-        assert.deepEqual([encoding, first.files, first.output], [encoding, files, output])
-      }
+      const saved = Object.entries(project).map(([name, text]) => [name, `\uFEFF${text.replaceAll('\n', '\r\n')}`])
+      const first = await init(t, Object.fromEntries(saved))
+      assert.deepEqual([first.files, first.output], [files, output])
+    }
+  })
+
+  it('except in a file that is not UTF-8, which it names', async (t) => {
+    const text = `# Zürich\n${libcluster('Cluster.Strategy.DNSPoll', 'query: "a.io"')}`
+    for (const encoding of ['utf16le', 'latin1'] as const) {
+      const { output } = await init(t, { ...PHOENIX, 'config/prod.exs': Buffer.from(text, encoding) })
+      assert.match(output, /config\/prod\.exs: it is not UTF-8 text/)
     }
   })
 

@@ -21,7 +21,6 @@ describe('a hosts file', () => {
     ['Windows line ends', "'a'.\r\n'b'.\r\n", ['a', 'b']],
     ['comments', "%% all of them\n'a'.% the first\n% 'x'.\n'b'. % the 'second'.", ['a', 'b']],
     ['a comment between a host and its dot', "'a' % yes.\n.", ['a']],
-    ['typographic quotes and no-break spaces', '‘a.b’.\n\u00a0“c”.\u200b\n', ['a.b', 'c']],
     ['nothing', '', []],
     ['comments only', '% later\n', []],
   ]
@@ -36,6 +35,7 @@ describe('a hosts file', () => {
     ['two dots in a row', "'a'.\n\n.\n", /line 3: expected a host, got/],
     ['a quote without end', "'a.\n", /line 1: expected a host, got/],
     ['an upper-case word', 'Gandalf.\n', /line 1: expected a host, got/],
+    ['typographic quotes', "'a'.\n‘b’.\n", /line 2: expected a host, got "‘b’/],
     ['a tuple', '{a, b}.\n', /line 1: expected a host, got/],
     ['an empty host', "''.\n", /line 1: expected a host that is valid in a node name.*got "''/],
     ['a host with an @', "'app@box'.\n", /line 1: expected a host that is valid/],

@@ -390,6 +390,6 @@ test('a new token in tokenFile counts from the next request on, also as Windows 
   assert.equal(await result(), 'token_unreadable')
   await writeFile(tokenFile, 'the-old-one\n')
   assert.equal(await result(), 'unauthenticated')
-  await writeFile(tokenFile, '\ufeffthe-new-one\r\n', 'utf16le')
+  await writeFile(tokenFile, '\ufeffthe-new-one\r\n')
   assert.equal(await result(), 'complete')
 })
