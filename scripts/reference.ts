@@ -12,6 +12,21 @@ const HEAD = `# Configuration
 Commands read \`rollcall.yaml\`, or [another file](cli.md#flags).
 \`rollcall config\` validates and prints it. The options below are generated from \`rollcall schema\`.
 
+## Files
+
+Save every file that rollcall reads as UTF-8: the config, node lists, tokens, cookies, certificates and keys. A byte order mark and CRLF make no difference.
+rollcall does not repair a file. Each of these is an error that names the file and the cause:
+
+| File | Refused |
+|---|---|
+| Any | UTF-16, Latin-1 or another encoding; a Markdown code fence |
+| Config | A duplicate key; a second document; a no-break space or an invisible character in a key or in the indentation; typographic quotes around a key |
+| Token | Several lines, quotes, or any character that is not printable ASCII |
+| Cookie | Several lines |
+| Certificate, key or CA | DER; a PEM block that is indented, on one line, joined to another or incomplete |
+
+\`rollcall init\` skips a project's file that it cannot read, and lists it under \`Skipped\`.
+
 ## Durations
 
 Write durations as \`250ms\`, \`5s\`, \`2m\` or \`1h\`. A plain number means milliseconds, and gets a [warning](errors.md#config-warnings).
@@ -32,7 +47,7 @@ topologies:
       - static: { nodes: "\${NODES:-}" } # NODES="app@10.0.0.5, app@10.0.0.6"
 \`\`\`
 
-A variable for \`nodes\`, \`hosts\`, \`allow\` or \`match\` may have [comments and bullets](sources.md#node-lists).
+A variable for \`nodes\`, \`hosts\`, \`allow\` or \`match\` may have [comments](sources.md#node-lists).
 
 Values are trimmed of spaces and invisible characters, and variables also of surrounding quotes. Cookies, the gossip \`secret\`, \`meta\`, plugin options and program
 arguments are not, because other programs read them too. A variable's value is never expanded again.

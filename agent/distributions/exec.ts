@@ -3,8 +3,8 @@ import type { HostPort } from '../../core/common/host-port.ts'
 import type { ExecDistributionConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { excerpt } from '../../core/common/excerpt.ts'
-import { hostOf, isNodeName, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
-import { readNodeLines } from '../../core/model/node-list.ts'
+import { hostOf, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
+import { hasMarkup, MARKUP_ADVICE, readNodeLines } from '../../core/model/node-list.ts'
 import { readProgramOutput, runProgram } from '../../runtime/run-program.ts'
 import type { NodeDistribution } from './distribution.ts'
 
@@ -33,15 +33,15 @@ export function createExecDistribution(
 
   async function list(): Promise<NodeName[]> {
     const text = await readProgramOutput(config.list, { signal: closing.signal, timeoutMs: LIST_TIMEOUT_MS })
-    const names = readNodeLines(text)
+    const { names, refused } = readNodeLines(text)
     // Do not skip a line without a name: it may be a connection, which would then look lost.
-    const bad = names.find((name) => !/^[!-~]+@[!-~]+$/.test(name))
+    const bad = refused.find((line) => hasMarkup(line) || !/^[!-~]+@[!-~]+$/.test(line))
     if (bad !== undefined) {
-      const message = `distribution.exec.list printed ${excerpt(bad)}, which is not a node name. Print one node name per line.`
+      const message = `distribution.exec.list printed ${excerpt(bad)}, which is not a node name. ${MARKUP_ADVICE}`
       throw new RollcallError('bad_output', message)
     }
     // No member can have an invalid or unsafe name.
-    return names.filter((node) => isNodeName(node) && isShellSafe(node) && node !== self)
+    return names.filter((node) => isShellSafe(node) && node !== self)
   }
 
   async function call(template: readonly string[], { node, address, signal }: PeerCommand): Promise<void> {

@@ -1,10 +1,10 @@
 import { type ExecOptions, execOptionsSchema } from '../../core/sources/exec.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import { excerpt, joinMessages, printable } from '../../core/common/excerpt.ts'
-import { type Member, up } from '../../core/model/member.ts'
-import { readEntries } from '../../core/sources/entries.ts'
+import { excerpt, printable } from '../../core/common/excerpt.ts'
+import { up } from '../../core/model/member.ts'
+import { type Entries, readEntries } from '../../core/sources/entries.ts'
 import { type Outcome, outcomeOf } from '../../core/sources/outcome.ts'
-import { hasMarkup, isFlatList, readNodeLines, withoutMarkup } from '../../core/model/node-list.ts'
+import { isFlatList, MARKUP_ADVICE, readNodeLines, withoutComments } from '../../core/model/node-list.ts'
 import { readName } from '../../core/model/parse-name.ts'
 import type { Source } from '../../sources/source.ts'
 import { readProgramOutput } from '../../runtime/run-program.ts'
@@ -26,29 +26,24 @@ export const execSource: Source<ExecOptions> = {
 /** Reads the output of a program. Throws `bad_output` if the JSON is malformed or no entry is a node. */
 export function parseOutput(text: string): Outcome {
   const json = jsonEntries(text)
-  const { members, warning } = readEntries((json ?? readNodeLines(text)).map(asMember))
-  if (warning === undefined) {
-    const warnings = json === undefined ? markupWarnings(members) : []
-    return outcomeOf({ members, warnings, emptyReasons: [{ reason: 'the program prints no node' }] })
-  }
-  if (members.length === 0)
-    throw badOutput(
-      joinMessages([`The program printed no valid node: ${warning}`, 'Print one node name per line, or JSON.']),
-    )
+  const { members, warning } = json === undefined ? readLines(text) : readEntries(json.map(asMember))
+  if (warning === undefined)
+    return outcomeOf({ members, warnings: [], emptyReasons: [{ reason: 'the program prints no node' }] })
+  if (members.length === 0) throw badOutput(`The program printed no valid node: ${warning}`)
   return { outcome: 'partial', members, reason: warning }
 }
 
-/** Such a name is valid, but the node that was meant would look delisted and be disconnected. */
-function markupWarnings(members: readonly Member[]): string[] {
-  const suspect = members.find(({ node }) => hasMarkup(node))
-  if (suspect === undefined) return []
-  const fact = `The name ${excerpt(suspect.node)} seems to include a comment, a bullet or other punctuation.`
-  return [`${fact} Correct it, or print JSON if it is right.`]
+function readLines(text: string): Entries {
+  const { names, refused } = readNodeLines(text)
+  const { members } = readEntries(names.map((name) => up(name)))
+  if (refused.length === 0) return { members }
+  const more = refused.length > 1 ? ` (and ${refused.length - 1} more lines)` : ''
+  return { members, warning: `${excerpt(refused[0])} is not a node name${more}. ${MARKUP_ADVICE}` }
 }
 
 /** Returns undefined if the output is not meant as JSON. */
 function jsonEntries(text: string): unknown[] | undefined {
-  const plain = withoutMarkup(`${text}\n`)
+  const plain = withoutComments(`${text}\n`)
   if (!/^[[{]/.test(plain)) return undefined
   let parsed: unknown
   try {

@@ -2,6 +2,7 @@
 // missing, so the history comes from the running agent, else from its state file.
 import { type Config, isController } from '../../core/config/config.ts'
 import { describeError, RollcallError } from '../../core/common/error.ts'
+import { hasMarkup } from '../../core/model/node-list.ts'
 import { isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { plan as decide } from '../../core/plan/plan.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -89,7 +90,7 @@ export async function plan(options: PlanOptions, topology?: string): Promise<num
 function parseConnected(connected: string | undefined): NodeName[] | undefined {
   if (connected === undefined) return undefined
   const nodes = connected.split(',').filter((node) => node !== '')
-  const wrong = nodes.find((node) => !isNodeName(node))
+  const wrong = nodes.find((node) => !isNodeName(node) || hasMarkup(node))
   if (wrong === undefined) return nodes
   const advice = 'Pass comma-separated names like app@10.0.0.1.'
   throw new RollcallError('usage', `Invalid node name ${JSON.stringify(wrong)} in --connected. ${advice}`)

@@ -16,6 +16,7 @@ import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
 import { parseTyped } from './text/coerce.ts'
 import type { MeshShape } from '../model/mesh-shape.ts'
 import { defaultPolicy, type Policy } from '../model/policy.ts'
+import { requirePlainLists } from './node-lists.ts'
 import { policySchema } from './policy-schema.ts'
 import { text } from '../schema/fields.ts'
 import { dnsOptionsSchema } from '../sources/dns.ts'
@@ -213,7 +214,9 @@ export function validate<Parsed>(
   if (typeof raw !== 'object' || raw === null || Array.isArray(raw)) {
     throw configError(file, [], `expected a map with the key topologies, ${describeGot(raw, [])}`)
   }
-  const parsed = parseTyped(schema, interpolate(raw, { file, env }), raw)
+  const given = interpolate(raw, { file, env })
+  requirePlainLists(raw, given, file)
+  const parsed = parseTyped(schema, given, raw)
   if (parsed.success) return parsed.data
   throw explainIssues(file, parsed.error.issues, raw)
 }

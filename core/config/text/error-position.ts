@@ -3,7 +3,6 @@
 import { type OptionErrorFields, configMessage, isHidden, isSecret, valueAt } from '../../schema/errors.ts'
 import { RollcallError } from '../../common/error.ts'
 import { hideCredentials, joinMessages, quoteName } from '../../common/excerpt.ts'
-import { nodeListAdvice } from './node-list-advice.ts'
 import type { ConfigOrigin } from './interpolation.ts'
 import { describePasteError } from './invisible-characters.ts'
 import { unfilledIn } from './placeholders.ts'
@@ -18,10 +17,7 @@ export function locatedError(error: unknown, raw: unknown, { file, env }: Config
   const { path, shownPath, sentence, issue } = error
   const position = positionOf(raw, path, issue?.code === 'unrecognized_keys' ? 'key' : 'value')
   const cause = likelyCause(raw, error, env)
-  // The message of a wrong format already says what to write.
-  const advice = issue?.code === 'invalid_format' ? undefined : nodeListAdvice(raw, path, env)
-  const hint = advice ?? (cause && `There is ${cause}.`)
-  const withHint = hint === undefined ? sentence : joinMessages([sentence, hint])
+  const withHint = cause === undefined ? sentence : joinMessages([sentence, `There is ${cause}.`])
   error.message = hideCredentials(configMessage(fileAt(file, position), shownPath, withHint))
   return error
 }

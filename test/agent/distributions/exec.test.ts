@@ -111,8 +111,10 @@ test('a program that fails is an error with its output', async () => {
 })
 
 test('a list with anything but node names is an error, because a skipped node would look disconnected', async (t) => {
-  const { mesh } = await setUp(t, { list: `echo ${B}; echo 'connection reset'` })
-  await assert.rejects(mesh.list(), { code: 'bad_output' })
+  for (const line of ['connection reset', '//c@10.0.0.3']) {
+    const { mesh } = await setUp(t, { list: `echo ${B}; echo '${line}'` })
+    await assert.rejects(mesh.list(), { code: 'bad_output' })
+  }
 })
 
 test('close ends running programs', async (t) => {
@@ -136,6 +138,6 @@ test('if no process can be started, the call fails and the agent continues', () 
 })
 
 test('a node that is commented out in the list is not connected', async (t) => {
-  const { mesh } = await setUp(t, { list: `echo '# peers'; echo '#old@10.0.0.9'; echo '- ${B}'` })
+  const { mesh } = await setUp(t, { list: `echo '# peers'; echo '#old@10.0.0.9'; echo '${B}'` })
   assert.deepEqual(await mesh.list(), [B])
 })

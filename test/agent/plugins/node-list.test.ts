@@ -20,22 +20,15 @@ function printed(text: string): string[] {
 }
 
 const SAME: readonly string[] = [
-  ...['#', '# ', '  ## ', '%', '%% ', '//', ';', '; ', '-- ', '- #'].map((mark) => `${A}\n${mark}${OLD}\n${B}`),
-  ...['- ', '  * ', '• ', '1. ', '2)\t'].map((bullet) => `${bullet}${A}\n${bullet}${B}`),
-  `# Zoë's nodes [prod]\n\n${A} # was ${OLD}\n${B}\t// new`,
+  ...['#', '# ', '  ## ', '%', '%% '].map((mark) => `${A}\n${mark}${OLD}\n${B}`),
+  `# Zoë's nodes [prod]\n\n${A} # was ${OLD}\n${B}\t% new`,
   `#${OLD}, ${OLD}\n${A}, ${B},`,
   `${A} ${B} #${OLD}`,
-  `${A}\n/*\n${OLD}\n*/\n${B}`,
-  `\ufeff#${OLD}\r\n${A}\u00a0\r\n\u200b\r\n${B}\r\n`,
-  `${A};;\n;;\n${B};;`,
-  `${A} ; ${B}`,
-  `---\n- "${A}"\n- '${B}'`,
-  `'${A}'.% first\n'${B}'.`,
-  `${A}, ${B}.`,
-  `% all\n['${A}',\n %'${OLD}',\n '${B}'].`,
+  `\ufeff#${OLD}\r\n${A}\u00a0\r\n\u200b\r\n${B}\r\n\r\n`,
+  `${A}; ${B};`,
+  `“${A}”\n'${B}'`,
+  `% all\n['${A}',\n %'${OLD}',\n '${B}']`,
   `[\n  :"${A}",\n  # :"${OLD}",\n  :"${B}",\n]`,
-  `[\n  "${A}",\n  // "${OLD}",\n  "${B}"\n]`,
-  `~w(${A} ${B})a`,
 ]
 
 for (const text of SAME) {
@@ -45,6 +38,40 @@ for (const text of SAME) {
     assert.deepEqual([options?.nodes, warnings], [[A, B], []])
   })
 }
+
+const MARKED_LINES: readonly string[] = [
+  ...['//', '// ', ';', '; ', '-- ', '- ', '  * ', '+ ', '• ', '1. ', '2)\t'].map((mark) => mark + OLD),
+  `${OLD} // retired`,
+  `${OLD}.`,
+  `'${OLD}'.`,
+  `~w(${OLD})a`,
+]
+
+for (const line of MARKED_LINES) {
+  test(`the line ${JSON.stringify(line)} is refused, from a program and from a variable`, () => {
+    assert.deepEqual(printed(`${A}\n${line}\n`), ['partial', A])
+    assert.throws(() => loadNodes('${LIST}', `${A}\n${line}`), {
+      code: 'config',
+      message: /entry \d of LIST .* markup/,
+    })
+  })
+}
+
+test('markup that may span several lines makes the whole list an error', () => {
+  for (const text of [`\`\`\`\n${A}\n\`\`\``, `${A}\n/*\n${OLD}\n*/`, `[\n  "${A}",\n  // "${OLD}"\n]`]) {
+    assert.throws(() => parseOutput(text), { code: 'bad_output', message: /code fences.* comment with # or %/ })
+    assert.throws(() => loadNodes('${LIST}', text), { code: 'config', message: /LIST .* markup/ })
+  }
+})
+
+test('a bullet or another kind of comment does not widen a filter', () => {
+  const member = { distribution: { beam: { mode: 'member', cookie: 'c', allow: '${LIST}' } } }
+  for (const text of ['* app@*\n* web@*', 'app@*\n// old@*']) {
+    assert.throws(() => load({}, text, member), { code: 'config', message: /allow: entry \d of LIST/ })
+  }
+  assert.throws(() => load({ hosts: '${LIST}' }, '* one\n* two'), { code: 'config', message: /hosts: entry 1 of LIST/ })
+  assert.deepEqual(load({}, '*', member).allow, ['*'])
+})
 
 test('a list whose nodes are all commented out is empty, but an unfilled template is an error', () => {
   assert.deepEqual(printed(`# ${A}\n`), ['complete'])
@@ -67,18 +94,21 @@ test('an unclear line makes the response partial, is named, and adds no node by 
     const { outcome, members, reason = '' } = parseOutput(`${A}\n${line}\n`)
     assert.equal(outcome, 'partial', line)
     assert.ok(reason.includes(line), reason)
-    assert.ok(!members.some(({ node }) => node === B || node === OLD), line)
+    assert.deepEqual(
+      members.map(({ node }) => node),
+      [A],
+    )
   }
   assert.deepEqual(printed(`[:"${A}", nil]`), ['partial', A])
 })
 
-test('a name with markup in the config is kept with a warning, and hides no later node', () => {
+test('a name with markup in a YAML list is kept with a warning, but in a variable it is an error', () => {
   for (const odd of [`#${OLD}`, `//${OLD}`, `*${OLD}`, `NODES=${OLD}`]) {
-    for (const { options, warnings } of [loadNodes([A, odd, B]), loadNodes('${LIST}', `${A},${odd},${B}`)]) {
-      assert.deepEqual(options?.nodes, [A, odd, B])
-      assert.equal(warnings[0]?.code, 'bad_node_name')
-      assert.match(warnings[0].message, /nodes: entry 2/)
-    }
+    const { options, warnings } = loadNodes([A, odd, B])
+    assert.deepEqual(options?.nodes, [A, odd, B])
+    assert.equal(warnings[0]?.code, 'bad_node_name')
+    assert.match(warnings[0].message, /nodes: entry 2/)
+    assert.throws(() => loadNodes('${LIST}', `${A},${odd},${B}`), { code: 'config', message: /entry 2 of LIST/ })
   }
 })
 
@@ -92,25 +122,13 @@ test('a host or a pattern that is commented out is neither queried nor allowed',
   assert.deepEqual(load({}, '# old@*', member).allow, ['# old@*'])
 })
 
-test('an error in a list of the config says what to write', () => {
-  const mistakes: [nodes: unknown, variable: string, message: RegExp][] = [
-    [`${A}\n${B}\n`, '', /Write a YAML list/],
-    [[`${A} ${B}`], '', /one entry on each line/],
-    [[A, null], '', /# before its dash/],
-    [null, '', /nodes: \[]/],
-    [['${LIST}'], `${A},${B}`, /LIST has several entries/],
-    ['${LIST}', `${A} # database ${B}`, /where a comment in LIST ends/],
-    ['${LIST}', `Nodes:\n${A}`, /start each comment with #/],
-  ]
-  for (const [nodes, variable, message] of mistakes) {
-    assert.throws(() => loadNodes(nodes, variable), { code: 'config', message })
-  }
-  assert.throws(() => load({ hosts: '${LIST}' }, 'one;two'), { message: /semicolons in LIST/ })
+test('a comment in a variable of one line is an error, because a line break may have ended it', () => {
+  assert.throws(() => loadNodes('${LIST}', `${A} # database ${B}`), { code: 'config', message: /unclear comment/ })
 })
 
 test('long runs of markup do not hang the reader', () => {
   for (const piece of [' ', ';', ' /*', '#', '.', '1', '@', '\t-']) {
     const run = piece.repeat(100_000)
-    assert.equal(readNodeLines(`${A}\n${run}x\nx #x${run}`)[0], A)
+    assert.notDeepEqual(readNodeLines(`${A}\n${run}x\nx #x${run}`).refused, [])
   }
 })
