@@ -212,9 +212,8 @@ function acceptedType({ code, path }: z.core.$ZodIssue): boolean {
 
 /** Returns the keys that an object's schema has; none for a schema of another type. */
 export function knownKeys(schema: unknown): string[] {
-  const def = (schema as z.core.$ZodType | undefined)?._zod.def as { shape?: object; out?: unknown } | undefined
-  // A schema that first converts deprecated options is a pipe.
-  return def?.out ? knownKeys(def.out) : Object.keys(def?.shape ?? {}).filter((key) => key !== '$schema')
+  const def = (schema as z.core.$ZodType | undefined)?._zod.def as { shape?: object } | undefined
+  return Object.keys(def?.shape ?? {}).filter((key) => key !== '$schema')
 }
 
 /** Writes a path as in JavaScript: `topologies.web.sources[0]`. */

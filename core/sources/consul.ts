@@ -17,38 +17,25 @@ export type ConsulOptions = z.infer<typeof consulOptionsSchema>
 
 // The checks that maintenance mode adds, for a node of Consul or for a service.
 const MAINTENANCE = /^_(node|service)_maintenance/
-const noPassing = 'unknown key passing. To skip instances with a failing check, write health: passing.'
 
-const optionsSchema = z
-  .strictObject(
-    {
-      name,
-      url: z._default(baseUrl, 'http://127.0.0.1:8500'),
-      caFile,
-      service: text,
-      health: z._default(z.enum(['any', 'passing']), 'any'),
-      tags: z._default(z.array(text), []),
-      filter: z.optional(text),
-      register: z._default(z.boolean(), false),
-      datacenters: z.optional(z.array(text).check(z.minLength(1), z.maxLength(64))),
-      token: z.optional(text.check(z.regex(/^[!-~]+$/, { error: 'expected printable ASCII' }))),
-      basename,
-      watch: z._default(z.boolean(), true),
-      timeout,
-    },
-    { error: (issue) => (issue.code === 'unrecognized_keys' && issue.keys[0] === 'passing' ? noPassing : undefined) },
-  )
+/** The schema of the `consul` source's options. */
+export const consulOptionsSchema = z
+  .strictObject({
+    name,
+    url: z._default(baseUrl, 'http://127.0.0.1:8500'),
+    caFile,
+    service: text,
+    health: z._default(z.enum(['any', 'passing']), 'any'),
+    tags: z._default(z.array(text), []),
+    filter: z.optional(text),
+    register: z._default(z.boolean(), false),
+    datacenters: z.optional(z.array(text).check(z.minLength(1), z.maxLength(64))),
+    token: z.optional(text.check(z.regex(/^[!-~]+$/, { error: 'expected printable ASCII' }))),
+    basename,
+    watch: z._default(z.boolean(), true),
+    timeout,
+  })
   .check(withTls('url'))
-
-/** The schema of the `consul` source's options. The first release had `passing: true` and `passing: false` in place of `health`. */
-export const consulOptionsSchema = z.pipe(
-  z.transform((given: unknown) => {
-    const { passing, ...rest } = (given ?? {}) as Record<string, unknown>
-    if (typeof passing !== 'boolean' || rest['health'] !== undefined) return given
-    return { ...rest, health: passing ? 'passing' : 'any' }
-  }),
-  optionsSchema,
-)
 
 /** Describes the `consul` source for editors, the reference and the tests. */
 export function describeConsul(): SourceDescription {

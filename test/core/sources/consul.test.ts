@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { parseConfig } from '../../../core/config/config.ts'
 import { healthPath, readHealth, readIndex } from '../../../core/sources/consul.ts'
 import { registrationBody } from '../../../core/sources/consul-registration.ts'
 
@@ -132,19 +131,6 @@ describe('the query to the health endpoint', () => {
       healthPath({ service: 'web', tags: [], filter: 'Node.Meta.rack == "a"' }, { datacenter: 'a&b' }),
       '/v1/health/service/web?dc=a%26b&filter=Node.Meta.rack%20%3D%3D%20%22a%22',
     )
-  })
-
-  test('has the option passing of the first release, but not beside health', () => {
-    const optionsOf = (given: object) => {
-      const raw = { topologies: { web: { sources: [{ consul: { service: 'web', ...given } }] } } }
-      return parseConfig(raw, { file: 'rollcall.yaml', env: {} }).topologies['web']?.sources[0]?.options
-    }
-    assert.deepEqual(optionsOf({ passing: true }), optionsOf({ health: 'passing' }))
-    assert.deepEqual(optionsOf({ passing: false }), optionsOf({ health: 'any' }))
-    assert.throws(() => optionsOf({ passing: true, health: 'any' }), {
-      code: 'config',
-      message: /consul\.passing: unknown key passing.*health: passing/,
-    })
   })
 
   test('continues from the index in the header, but never from 0, which would not wait', () => {
