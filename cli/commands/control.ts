@@ -102,6 +102,6 @@ async function sendToAgent(
   const control = findControl(config, file)
   const response = (control && (await sendCommand(control, name, node))) ?? (await otherwise?.())
   if (response !== undefined) return response
-  const message = `Cannot send ${name}: no agent is listening on ${control ?? 'a control socket'}. Start rollcall agent as this user with this config. If an older version is running, restart it with this one.`
+  const message = `Cannot send ${name}: no agent is listening on ${control ?? 'a control socket'}. Start rollcall agent as this user with this config.`
   throw new RollcallError('agent_unreachable', message)
 }

@@ -59,12 +59,11 @@ async function describeRemainingPeers({
   }
 }
 
-/** Throws if an agent listens on `agent.listen` but has no control socket: it is an older version, or could not create the socket. */
+/** Throws if an agent listens on `agent.listen` but could not create its control socket. */
 async function refuseAgentWithoutControl(listen: string | undefined, control: string | undefined): Promise<void> {
   if (listen === undefined) return
   if (!(await isAgentListening(localAddress(listen)))) return
   const problem = `The agent on ${listen} has no control socket${control === undefined ? '' : ` at ${control}`}, so it would reconnect the node.`
-  const advice =
-    'Restart it with this version, set agent.control if its log shows control_failed, and run this command as the same user.'
+  const advice = 'If its log shows control_failed, set agent.control and restart it. Run this command as the same user.'
   throw new RollcallError('agent_without_control', `${problem} ${advice}`)
 }

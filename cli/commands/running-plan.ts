@@ -1,5 +1,4 @@
-// What `rollcall plan` takes from a running agent. It needs only reports that every released agent has, so that a new
-// version can be tried beside an old agent.
+// What `rollcall plan` takes from a running agent.
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { State } from '../../core/plan/state.ts'
 import type { AgentPlan } from '../../agent/state/agent-plan.ts'
@@ -27,9 +26,9 @@ type PlanReport = Omit<AgentPlan, 'state'> & Pick<AgentStatus, 'error'> & { link
 
 /** Asks the running agent. Returns undefined if none responds, or if its plan is out of date. */
 export async function queryAgent(location: AgentLocation): Promise<RunningAgent | undefined> {
-  // The first release has no such report.
   const status = await readStatus(location).catch(() => undefined)
-  const path = status?.configChanged ? '/v1/plan?state' : '/v1/plan'
+  if (status === undefined) return undefined
+  const path = status.configChanged ? '/v1/plan?state' : '/v1/plan'
   const plan = await readReport<PlanReport>(path, location).catch(() => undefined)
   if (plan === undefined || plan.error !== undefined) return undefined
   const failures = new Map(
@@ -37,12 +36,12 @@ export async function queryAgent(location: AgentLocation): Promise<RunningAgent 
       error ? [[node, { error, reach: reachOf(error) }] as const] : [],
     ),
   )
-  const unexpected = status && { unlisted: status.unlisted ?? [], selfUnlisted: status.selfUnlisted ?? false }
+  const unexpected = { unlisted: status.unlisted ?? [], selfUnlisted: status.selfUnlisted ?? false }
   return {
     plan,
     stateBeforeEdit: plan.state,
-    peers: status?.peers ?? [],
-    unnamed: status?.unnamed,
+    peers: status.peers,
+    unnamed: status.unnamed,
     known: { links: plan.links, by: 'its agent says', failures, ...unexpected },
   }
 }
@@ -60,11 +59,7 @@ export function withAgentSteps({ plan: own, roster }: ShownPlan, agent: RunningA
     [...agent.peers, ...running.connect, ...running.disconnect, ...running.hold].map(({ node }) => node),
   )
 
-  const removing = new Set([...running.disconnect, ...running.hold].map(({ node }) => node))
-  const linked = new Set(known.links)
-  // An agent before 0.4.0 does not say that it runs another config, in which a node is not leaving yet.
-  const isNews = (node: NodeName) =>
-    !decided.has(node) || elsewhere.has(node) || (linked.has(node) && !removing.has(node))
+  const isNews = (node: NodeName) => !decided.has(node) || elsewhere.has(node)
 
   function merge<Step extends { node: NodeName }>(theirs: readonly Step[], ours: readonly Step[]): Step[] {
     const added = running.leave ? [] : ours.filter(({ node }) => isNews(node))
@@ -89,7 +84,7 @@ export function withAgentSteps({ plan: own, roster }: ShownPlan, agent: RunningA
   const counted = new Set(theirs.map(({ node }) => node))
   // The agent has a step for a retired node, but does not report it as a peer.
   const isRetired = (node: NodeName) => agent.peers.length > 0 && decided.has(node) && !elsewhere.has(node)
-  const ours = peersOf(plan, linked).filter(({ node }) => !counted.has(node) && !isRetired(node))
+  const ours = peersOf(plan, new Set(known.links)).filter(({ node }) => !counted.has(node) && !isRetired(node))
   const peers = [...theirs, ...ours]
   // The agent may know the node at an address where this lookup could name none.
   const unnamed = roster.unnamed?.filter(

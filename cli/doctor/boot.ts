@@ -112,7 +112,7 @@ function checkResults(views: ReadonlyMap<NodeName, BootView>, boot: NodeName): C
   const earlier = nodesWhere((view) => view.hasJoined && !canCall(view))
   const missed = nodesWhere(({ hasJoined }) => !hasJoined)
   const advice =
-    'Look for boot_refused or boot_failed in the log. A node that started while no controller of 0.3.0 or later ran shows the same until it restarts.'
+    'Look for boot_refused or boot_failed in the log. A node that started while no controller ran shows the same until it restarts.'
   return [
     ...confirmed.map((node) => passed(`${node} joined at boot, and can reach ${boot}`)),
     ...earlier.map((node) => warned(`${node} joined at boot, but its next call is not confirmed.`, 'boot_unreachable')),

@@ -64,7 +64,7 @@ const GENERATED = {
 /** What `init` can deploy. `scheduled` is a controller on Lambda. */
 export type DeploymentKind = keyof typeof GENERATED
 
-// Earlier versions gave this name to every deployment.
+// The end of every deployment's name, and the whole name if the app's is unknown.
 const SHARED_NAME = 'rollcall'
 // Kubernetes limits the name of a StatefulSet to 52 characters, which is the lowest limit.
 const MAX_APP_LENGTH = 52 - `-${SHARED_NAME}`.length
@@ -111,7 +111,7 @@ export function nameDeployment({ flag, existing, app }: NameOrigin, suffix = '')
   const note =
     app === undefined
       ? `No app name was found, so the deployment is named ${name}, and would replace that of another app. For a name of its own, delete these files and run init again with --app <name>.`
-      : `The deployment is named ${name}. If an earlier version of init has already deployed this app, see docs/guides/operations.md#upgrade-an-agent first.`
+      : `The deployment is named ${name}.`
   return { name, notes: [note] }
 }
 

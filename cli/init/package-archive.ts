@@ -47,7 +47,7 @@ export async function packRunningPackage(): Promise<PackageArchive> {
 
 /** Packs the package in `root`, with the dist/ that is in `buildRoot`. */
 export function packDirectory(root: string, buildRoot: string): PackageArchive {
-  // Users have copied dist/agent alone into their images.
+  // An image may have dist/agent without the rest of the package.
   if (!existsSync(join(root, 'package.json')) || !existsSync(join(buildRoot, 'dist/core'))) return UNAVAILABLE
   const manifest: PackageManifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
   // These fields are for a clone, and name files that the package does not have.

@@ -63,11 +63,5 @@ async function listTopologies(call: Caller, url: string): Promise<string[]> {
 }
 
 async function readHealth(call: Caller, url: string, topology: string): Promise<HealthDocument> {
-  try {
-    return parsed(await call({ path: `${topologyUrl({ url, topology })}/health` }, {}), healthDocumentSchema)
-  } catch (error) {
-    if (describeError(error).code !== 'not_found') throw error
-    const message = `The discovery function at ${url} has no health route. Check the URL, and upgrade it to 0.4.0 or later.`
-    throw new RollcallError('not_found', message, { cause: error })
-  }
+  return parsed(await call({ path: `${topologyUrl({ url, topology })}/health` }, {}), healthDocumentSchema)
 }

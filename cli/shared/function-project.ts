@@ -1,5 +1,5 @@
-// Recognizes the directories that `rollcall init worker`, `init lambda` and `init serve` have written, in any version,
-// and finds their config. A Worker's project from before 0.5.0 has it in wrangler's config, as ROLLCALL_CONFIG.
+// Recognizes the directories that `rollcall init worker`, `init lambda` and `init serve` have written, and finds their
+// config. A Worker's project may have it in wrangler's config, as ROLLCALL_CONFIG.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { fieldsOf } from '../../agent/config/yaml.ts'

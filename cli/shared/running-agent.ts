@@ -4,11 +4,8 @@ import { get, type IncomingMessage, type RequestOptions } from 'node:http'
 import type { HostPort } from '../../core/common/host-port.ts'
 import type { Config } from '../../core/config/config.ts'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
-import { joinMessages } from '../../core/common/excerpt.ts'
 import { parseJson } from '../../core/common/json.ts'
 import { addressOf } from '../../agent/server/control-client.ts'
-import { type Condition, isNot } from '../../agent/state/ready.ts'
-import { judgeRefusals } from '../../agent/state/verdicts.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
 import { findControl } from './find-control.ts'
 
@@ -64,19 +61,9 @@ export async function readReport<Report>(path: string, address: AgentLocation): 
   return JSON.parse(Buffer.concat(await response.toArray()).toString()) as Report
 }
 
-/** Reads the status of an agent of any version. */
-export async function readStatus(location: AgentLocation): Promise<AgentStatus> {
-  const path = `/v1/status?config=${location.digest}`
-  const status = await readReport<Omit<AgentStatus, 'health'> & Partial<AgentStatus>>(path, location)
-  return { ...status, health: status.health ?? healthOfOlder(status) }
-}
-
-/** Agents before 0.3.0 report no health, and tell only a refusal from other failures. */
-function healthOfOlder({ missing, error, controller, peers }: Omit<AgentStatus, 'health'>): Condition {
-  if (error !== undefined) return { ...error, status: 'unknown' }
-  if (missing.length > 0) return isNot('not_ready', joinMessages(missing))
-  const refused = controller ? peers.filter(({ state }) => state === 'refused') : []
-  return judgeRefusals(refused.map(({ node, lastError }) => ({ name: node, code: lastError?.code ?? '' })))
+/** Reads the agent's status, which also says whether it runs this config. */
+export function readStatus(location: AgentLocation): Promise<AgentStatus> {
+  return readReport<AgentStatus>(`/v1/status?config=${location.digest}`, location)
 }
 
 /** The address at which a program on this machine reaches a server that listens on `listen` (`host:port`). */
@@ -110,6 +97,5 @@ async function requireSuccess(
   const text = Buffer.concat(await response.toArray()).toString()
   const { code = 'agent_refused', detail = text } = (parseJson(text) ?? {}) as { code?: string; detail?: string }
   const failure = `The agent on ${address} responded to ${path.split('?')[0]} with HTTP ${response.statusCode}.`
-  const advice = response.statusCode === 404 ? 'Restart the agent with this version of rollcall.' : detail
-  throw new AnyCodeError(code, `${failure} ${advice}`)
+  throw new AnyCodeError(code, `${failure} ${detail}`)
 }

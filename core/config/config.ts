@@ -144,7 +144,7 @@ const listen = z.string().check(
 
 const { $schema, topologies, auth, cors, log } = sharedConfigShape(sourceSchemas, unknownSource, customSourceSchema)
 
-/** The schema of `rollcall.yaml`, printed by `rollcall schema`. Later versions only add keys. */
+/** The schema of `rollcall.yaml`, printed by `rollcall schema`. */
 export const configSchema = z.strictObject({
   $schema,
   node: z.optional(node),

@@ -1,4 +1,4 @@
-// A config that an earlier release accepted must still load. So a check that was added later does not throw: it adds a warning to the parsed
+// A value that is valid but probably not intended does not stop a config from loading. It adds a warning to the parsed
 // config, and the host that runs the config logs it.
 import type { ErrorCode } from '../common/error-code.ts'
 import { bareDurations } from '../schema/duration.ts'

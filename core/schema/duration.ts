@@ -47,7 +47,7 @@ export function durationProblem(text: string): string {
 }
 
 /**
- * Creates the schema of a duration string. A plain number is read as ms, because the first release accepted that. Below `minMs` it was probably
+ * Creates the schema of a duration string. A plain number is read as ms, with a warning. Below `minMs` it was probably
  * meant as seconds, and is rejected.
  */
 function durationString(form: RegExp, expected: string, minMs: number, ...checks: z.core.$ZodCheck<string>[]) {

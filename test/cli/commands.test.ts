@@ -70,26 +70,18 @@ test('look lists a name that no Erlang node can have, and warns about it', async
   )
 })
 
-test('status judges the reports of an older agent, which have no health', async (t) => {
+test('status --mesh fails unless every node reports its connections', async (t) => {
   const body = {}
   const { port } = await serve(t, 0, body)
   const agent = { listen: `127.0.0.1:${port}`, control: join(tmpdir(), 'rollcall-none.sock') }
   const { common, capture } = await setUp(t, { topologies: { web: { sources: [] } }, agent })
-  const codeFor = async (report: object, mesh = false) => {
+  const codeFor = async (report: object) => {
     Object.assign(body, report)
-    return (await capture(() => status({ ...common, mesh })))[0]
+    return (await capture(() => status({ ...common, mesh: true })))[0]
   }
-  const peers = [{ node: B, state: 'refused', lastError: { code: 'cookie_rejected', message: '', at: 0, attempt: 1 } }]
-  assert.equal(
-    await codeFor({ at: 0, version: '0.2.0', self: SELF, missing: [], topologies: {}, peers, events: [] }),
-    0,
-  )
-  assert.equal(await codeFor({ controller: true }), 1)
-  assert.equal(await codeFor({ peers: [] }), 0)
-  assert.equal(await codeFor({ missing: ['web: The sources list no node.'] }), 1)
-  assert.equal(await codeFor({ missingConnections: 0, nodes: [{ node: B, missing: [] }] }, true), 0)
-  assert.equal(await codeFor({ nodes: [{ node: B, error: { code: 'not_connected', message: '' } }] }, true), 1)
-  assert.equal(await codeFor({ nodes: [] }, true), 1)
+  assert.equal(await codeFor({ missingConnections: 0, nodes: [{ node: B, missing: [] }] }), 0)
+  assert.equal(await codeFor({ nodes: [{ node: B, error: { code: 'not_connected', message: '' } }] }), 1)
+  assert.equal(await codeFor({ nodes: [] }), 1)
 })
 
 test('look needs no cookie', async (t) => {
@@ -145,7 +137,8 @@ test('config prints the config with its defaults, in YAML or for a function', as
 test('a command reaches the agent over its socket, or else over agent.listen with the token', async (t) => {
   const topologies = { web: { sources: [] } }
   const secret = 'a-token-of-16-characters'
-  const report = { at: 0, self: SELF, version: '1.2.3', missing: [], topologies: {}, peers: [], events: [] }
+  const health = { status: 'true' }
+  const report = { at: 0, self: SELF, version: '1.2.3', health, missing: [], topologies: {}, peers: [], events: [] }
   const web = await serve(t, 0, report)
   const agent = { listen: `127.0.0.1:${web.port}`, token: secret, control: join(tmpdir(), 'rollcall-none.sock') }
   const { common, capture, directory } = await setUp(t, { topologies, agent })

@@ -15,15 +15,13 @@ const SHELL_COMMENT = /(^|[ \t])#.*/gm
 // machine, and say nothing about the project.
 const NAMING_SCRIPT =
   /^ ?<%=.*\bnode-name\.sh\b.*|(?<=^| )\. \S*\bnode-name\.sh\b|node_addresses\(\) [^]{0,5000}?export RELEASE_NODE RELEASE_DISTRIBUTION/m
-// The part of it that 0.5.0 printed. The project's own lines for the name follow.
-const ADDRESS_LINES = /node_addresses\(\) [^]{0,2000}?inet6_tcp ;; esac ;;\s+esac/
 
 /** A script or an arguments file as plain text. The naming script becomes the two defaults that it sets. */
 export function plainSettings({ file, text }: ProjectFile): ProjectFile {
   const plain = plainText(text, /\.config(\.src)?$/.test(file) ? /%.*/g : SHELL_COMMENT)
   const basename = /\bnode_basename=([\w-]+)/.exec(plain)?.[1] ?? '<%= release.name %>'
   const defaults = `RELEASE_DISTRIBUTION=\${RELEASE_DISTRIBUTION:-name} RELEASE_NODE=\${RELEASE_NODE:-${basename}@$node_ip}`
-  return { file, text: plain.replace(NAMING_SCRIPT, () => defaults).replace(ADDRESS_LINES, '') }
+  return { file, text: plain.replace(NAMING_SCRIPT, () => defaults) }
 }
 
 /** Removes comments, quotes and extra spaces, and joins continued lines. */

@@ -46,11 +46,8 @@ interface InstalledProject extends FunctionProject {
   readonly dependency: string
   readonly isScheduled: boolean
   /** A further environment uses production's client, and a scheduled controller needs none. */
-  readonly client: 'replace' | 'add' | 'none'
+  readonly hasClient: boolean
 }
-
-// The first version whose projects have a copy of the client.
-const FIRST_WITH_CLIENT = '0.4.0'
 
 /** Upgrades the projects of a host, and returns the lines to print. If it throws, no project has changed. */
 export async function upgradeProjects(host: FunctionHost, { flag, pack }: UpgradeOptions): Promise<string[]> {
@@ -63,7 +60,7 @@ export async function upgradeProjects(host: FunctionHost, { flag, pack }: Upgrad
       `This rollcall has no package to upgrade with, as in the single executable. ${advice}`,
     )
   }
-  const edits = await Promise.all(projects.map((project) => manualEdits(project, project.isScheduled)))
+  const edits = projects.map((project) => manualEdits(project, project.isScheduled))
   const warnings = await Promise.all(projects.map(configWarnings))
   const entries = projects.flatMap((project) => newFiles(project, { file, bytes }))
   // A Ctrl-C that came meanwhile ends the command here, before anything is written.
@@ -121,9 +118,7 @@ function readProject(project: FunctionProject): InstalledProject {
     throw new RollcallError('usage', `${fact} ${newerTarballAdvice(host)}`)
   }
   const isScheduled = host === 'lambda' && 'subnets' in readCdkContext(directory)
-  const lacksClient = !isScheduled && isOlder(version, FIRST_WITH_CLIENT)
-  const client = clientVersion !== undefined ? 'replace' : lacksClient ? 'add' : 'none'
-  return { ...project, dependency, isScheduled, client }
+  return { ...project, dependency, isScheduled, hasClient: clientVersion !== undefined }
 }
 
 function newerTarballAdvice(host: FunctionHost): string {
@@ -152,7 +147,7 @@ function readClientVersion(directory: string): string | undefined {
 }
 
 function newFiles(
-  { directory, dependency, client }: InstalledProject,
+  { directory, dependency, hasClient }: InstalledProject,
   archive: Required<Omit<PackageArchive, 'tag'>>,
 ): FileEntry[] {
   const manifest = join(directory, 'package.json')
@@ -165,7 +160,7 @@ function newFiles(
   if (after === before && dependency !== `file:${archive.file}`) {
     throw new RollcallError('usage', `Cannot edit the line of rollcall in ${manifest}. Write its key as "rollcall".`)
   }
-  const clientFiles = client === 'none' ? [] : Object.entries(TEMPLATES.client)
+  const clientFiles = hasClient ? Object.entries(TEMPLATES.client) : []
   return [
     [join(directory, archive.file), archive.bytes],
     ...clientFiles.map(([path, text]): FileEntry => [join(directory, 'client', path), text]),
@@ -179,10 +174,10 @@ function oldPaths({ directory, dependency }: InstalledProject, newTarball: strin
   return [...new Set([oldTarball, newTarball, 'client', 'package.json'])].map((name) => join(directory, name))
 }
 
-function describeUpgrade({ directory, dependency, client }: InstalledProject, tarball: string): string {
+function describeUpgrade({ directory, dependency, hasClient }: InstalledProject, tarball: string): string {
   const name = directory === '.' ? 'This project' : directory
   if (dependency === `file:${tarball}`) return `${name} already has ${tarball}, from which this command runs.`
-  const withClient = client === 'none' ? '' : ', and the client of that version'
+  const withClient = hasClient ? ', and the client of that version' : ''
   return `${name} now has ${tarball} instead of ${dependency.replace(/^file:/, '')}${withClient}.`
 }
 
@@ -212,14 +207,10 @@ function deployStep(projects: readonly InstalledProject[]): Step {
   ]
 }
 
-function clientStep({ directory, client }: InstalledProject, tarball: string): Step {
-  const path = join(directory, 'client')
-  if (client === 'none') return []
+function clientStep({ directory, hasClient }: InstalledProject, tarball: string): Step {
+  if (!hasClient) return []
   const files = openProject('.')
   // The function's own directory has a package.json too.
   if (directory !== '.' && isJavaScriptProject(files)) return installStep({ directory, tarball, files })
-  if (client === 'replace') return [`Build your app with the new ${path}, and restart its nodes one at a time.`]
-  return [
-    `If your app has the Erlang client, make ${path} its dependency, and copy that in your Dockerfile: clients/erlang/README.md.`,
-  ]
+  return [`Build your app with the new ${join(directory, 'client')}, and restart its nodes one at a time.`]
 }

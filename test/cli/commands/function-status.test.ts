@@ -108,14 +108,11 @@ describe('status --url', () => {
     await assert.rejects(client.register({ node: 'a@h', id: '1' }), { code: 'verb_forbidden', message: advice })
   })
 
-  it('names the cause of a missing token, a wrong URL and an older function', async (t) => {
+  it('names the cause of a missing token and of a wrong URL', async (t) => {
     const { url } = await serve(t)
     await assert.rejects(ask(t, 'discovery.example.com'), { code: 'usage', message: /https:\/\// })
     setVariable(t, 'ROLLCALL_TOKEN', '')
     await assert.rejects(ask(t, url), { code: 'unauthenticated', message: /ROLLCALL_TOKEN/ })
-    const problem = { type: '', title: '', status: 404, code: 'not_found', detail: 'No such route.' }
-    const older = await serveLoopback(t, (_request, response) => response.writeHead(404).end(JSON.stringify(problem)))
-    await assert.rejects(ask(t, `${older.url}/v1/topologies/web`), { code: 'not_found', message: /upgrade/ })
   })
 })
 

@@ -62,7 +62,7 @@ describe('rollcall leave beside an agent', () => {
     for (const agent of [`listen: "${listen}"`, `listen: "${listen}", control: gone.sock`]) {
       await writeFile(join(cwd, 'rollcall.yaml'), mesh(agent))
       const { code, stderr } = await runCli(['leave'], { cwd })
-      assert.match(stderr, /has no control socket at .*\.sock.*Restart it with this version/)
+      assert.match(stderr, /has no control socket at .*\.sock.*set agent\.control/)
       assert.equal(code, 1)
     }
     old.close()

@@ -1,6 +1,5 @@
 // Machines on which the printed naming lines run: each has its own interfaces, hostname and /etc/hosts.
 import { execFileSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { generateFunctionFiles } from '../../../cli/init/function.ts'
@@ -11,8 +10,6 @@ import { ARCHIVE } from './projects.ts'
 const REGISTRY = 'topologies: { web: { sources: [{ registry: { store: durable-object } }] } }'
 
 export const CLIENT = join(import.meta.dirname, '../../../clients/erlang/rollcall')
-/** What 0.5.0 printed for rel/env.sh.eex. */
-export const LINES_OF_0_5 = readFileSync(join(import.meta.dirname, 'env-0.5.0.sh.eex'), 'utf8')
 
 /** What `rollcall init worker` prints in this project. */
 export async function workerNotes(t: TestContext, project: Record<string, string>): Promise<string> {

@@ -58,7 +58,6 @@ for (const [kind, { run, nameIn, suffix = '' }] of Object.entries(KINDS)) {
     })
 
     it('stays that of an earlier run, unless --app asks for another', async (t) => {
-      // Earlier versions wrote what a directory without an app gets.
       const earlier = await run(t, {})
       assert.equal(nameIn(earlier.files), `rollcall${suffix}`)
       const project = { ...PHOENIX, ...renamed(earlier.files) }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { NAMING_SCRIPT } from '../../../cli/shared/naming-script.ts'
 import { blocks, readDocument } from '../../support/documents.ts'
-import { LINES_OF_0_5, namingScript, workerNotes } from './machines.ts'
+import { namingScript, workerNotes } from './machines.ts'
 import { deployment, init, PHOENIX, REBAR } from './projects.ts'
 
 const ENV = 'rel/env.sh.eex'
@@ -39,11 +39,11 @@ test('wherever init sends a rebar3 release to vm.args.src, it prints the option 
   }
 })
 
-test("init reads its own lines, and those of older releases, as the machine's address", async (t) => {
+test("init reads its own lines, and a call of hostname -i, as the machine's address", async (t) => {
   const printed = namingScript(await workerNotes(t, PHOENIX))
-  const older = namedAfter("$(hostname -i | grep -oE '[0-9]+([.][0-9]+){3}' | head -n1)")
+  const byHostname = namedAfter("$(hostname -i | grep -oE '[0-9]+([.][0-9]+){3}' | head -n1)")
   const fly = { 'fly.toml': 'app = "shop"', Dockerfile: 'ENV ERL_AFLAGS="-proto_dist inet6_tcp"' }
-  for (const script of [printed, NAMING_SCRIPT, LINES_OF_0_5, LINES_OF_0_5.replaceAll(/^/gm, '  '), older]) {
+  for (const script of [printed, NAMING_SCRIPT, byHostname]) {
     for (const platform of [COMPOSE, fly, { 'app.yaml': deployment('shop') }]) {
       const expected = await init(t, { ...PHOENIX, ...platform, [ENV]: namedAfter('$POD_IP') })
       const { files, output } = await init(t, { ...PHOENIX, ...platform, [ENV]: script })
@@ -58,7 +58,7 @@ test("init reads its own lines, and those of older releases, as the machine's ad
 
 test("init still reads the project's own flags beside those lines", async (t) => {
   const flag = 'export ERL_AFLAGS="${ERL_AFLAGS:-} -proto_dist inet6_tcp"\n'
-  for (const lines of [namingScript(await workerNotes(t, PHOENIX)), NAMING_SCRIPT, LINES_OF_0_5]) {
+  for (const lines of [namingScript(await workerNotes(t, PHOENIX)), NAMING_SCRIPT]) {
     assert.match((await init(t, { ...PHOENIX, ...COMPOSE, [ENV]: flag + lines })).output, /The nodes use IPv6/)
   }
 })

@@ -14,7 +14,7 @@ import { runCli } from '../../support/cli-process.ts'
 import { setVariable } from '../../support/environment.ts'
 import { directoryWith } from '../set-up.ts'
 
-const OLD = { file: 'rollcall-0.4.0-000000000000.tgz', bytes: Buffer.from('old') }
+const OLD = { file: 'rollcall-0.7.0-000000000000.tgz', bytes: Buffer.from('old') }
 const NEW = { file: `rollcall-${VERSION}-111111111111.tgz`, bytes: Buffer.from('new') }
 const START = process.cwd()
 
@@ -79,7 +79,7 @@ for (const [host, namedIn] of Object.entries(NAMED_IN)) {
       }
       await assertOwnTokens({ sources: ['registry'], flag: 'shop' })
       await assertOwnTokens({ file: 'other.yaml', isFileNamed: true })
-      // A Worker's project from before 0.5.0 has no such file.
+      // A Worker's project with ROLLCALL_CONFIG has no such file.
       rmSync('rollcall.yaml')
       await assertOwnTokens({ flag: 'shop-staging' })
     })
@@ -192,7 +192,7 @@ for (const [host, namedIn] of Object.entries(NAMED_IN)) {
       await enterWithStaging(t)
       edit(`${main}/package.json`, /\n/g, '\r\n')
       const { [`${main}/${OLD.file}`]: _main, [`${staging}/${OLD.file}`]: _staging, ...expected } = snapshot()
-      edit(`${main}/client/src/rollcall.app.src`, VERSION, '0.4.0')
+      edit(`${main}/client/src/rollcall.app.src`, VERSION, '0.7.0')
       writeFileSync(`${main}/client/src/rollcall_removed.erl`, '')
       for (const directory of [main, staging]) {
         expected[`${directory}/${NEW.file}`] = 'new'
@@ -216,7 +216,7 @@ for (const [host, namedIn] of Object.entries(NAMED_IN)) {
     })
 
     for (const [fault, prepare, message, options] of [
-      ['a newer tarball', () => edit(`${staging}/package.json`, '0.4.0', '10.0.0'), /10\.0\.0, which is newer/],
+      ['a newer tarball', () => edit(`${staging}/package.json`, '0.7.0', '10.0.0'), /10\.0\.0, which is newer/],
       ['a newer client', () => edit(`${main}/client/src/rollcall.app.src`, VERSION, '10.0.0'), /client has .* newer/],
       ['an unknown version', () => edit(`${main}/package.json`, /file:[^"]+/, 'github:a/b'), /Cannot tell which/],
       ['a broken package.json', () => edit(`${staging}/package.json`, '{', ''), /package\.json is not valid JSON/],
@@ -248,7 +248,6 @@ for (const file of ['wrangler.json', 'wrangler.jsonc']) {
     await assert.rejects(init('worker'), /--upgrade$/)
     const printed = await upgrade('worker')
     assert.ok(printed.includes(`npx wrangler deploy --config ${file})`), printed)
-    assert.match(printed, /"code_update_strategy": \{ "mode": "immediate" \}/)
     assert.match(await init('worker', { flag: 'shop-staging' }), /same release as those of chosen\./)
     renameSync('rollcall-worker', 'rollcall-worker.old')
     await init('worker')
@@ -320,7 +319,7 @@ it("init --upgrade beside a JavaScript service says how to install the new tarba
   assert.doesNotMatch(await upgrade('worker'), /in your service/)
 })
 
-it("the naming script survives Git for Windows, also an older project's after its upgrade", async (t) => {
+it('the naming script survives Git for Windows', async (t) => {
   await enterApp(t)
   await init('worker')
   const git = (...args: string[]) => execFileSync('git', ['-c', 'core.autocrlf=true', ...args], { stdio: 'pipe' })
@@ -335,17 +334,4 @@ it("the naming script survives Git for Windows, also an older project's after it
   }
 
   assert.equal(nameAfterCheckout(await directoryWith(t)), 'shop@10.0.0.1\n')
-  rmSync('rollcall-worker/client/.gitattributes')
-  const broken = await directoryWith(t)
-  assert.throws(() => nameAfterCheckout(broken), /Command failed: sh/)
-  await upgrade('worker')
-  assert.equal(nameAfterCheckout(await directoryWith(t)), 'shop@10.0.0.1\n')
-})
-
-it("an upgrade says that a stack's role needs DeleteItem, until it has that", async (t) => {
-  await enterApp(t)
-  await init('lambda')
-  assert.doesNotMatch(await upgrade('lambda'), /DeleteItem/)
-  edit('rollcall-lambda/table.ts', "'dynamodb:DeleteItem', ", '')
-  assert.match(await upgrade('lambda'), /table\.ts, add this permission .*\n +'dynamodb:DeleteItem',/)
 })
