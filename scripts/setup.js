@@ -15,7 +15,9 @@ const TESTS = join(ROOT, 'test')
 const MODULES = join(ROOT, 'node_modules')
 const { dependencies, devDependencies } = readJson(join(ROOT, 'package.json'))
 // The unit tests load only these development dependencies. The others take 90 MB.
-const UNIT_TEST_PACKAGES = { esbuild: devDependencies.esbuild, pg: devDependencies.pg }
+const UNIT_TEST_PACKAGES = Object.fromEntries(
+  ['esbuild', 'modern-tar', 'pg'].map((name) => [name, devDependencies[name]]),
+)
 // npm, Yarn and pnpm write these files last, so an interrupted install has none.
 const INSTALL_RECORDS = ['.package-lock.json', '.yarn-integrity', '.modules.yaml']
 // An install can run inside another npm command, whose --dry-run or --global it would inherit.

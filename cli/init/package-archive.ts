@@ -9,7 +9,6 @@ import { promisify } from 'node:util'
 import { gzipSync } from 'node:zlib'
 import { RollcallError } from '../../core/common/error.ts'
 import { VERSION } from '../../runtime/version.ts'
-import { type TarEntry, writeTar } from './tar.ts'
 
 /** The package as a tarball that npm installs. */
 export interface PackageArchive {
@@ -27,6 +26,8 @@ interface PackageManifest {
 }
 
 const HASH_DIGITS = 12
+// The date that npm gives every file of a package, so that the same files always give the same bytes.
+const MTIME = new Date('1985-10-26T08:15:00Z')
 // Besides what it ships, a clone may contain the output of npm, Mix, rebar3 and Gleam.
 const BUILD_OUTPUT = new Set(['node_modules', '_build', 'deps', 'build'])
 // The name that `npm pack` gives the file.
@@ -42,11 +43,11 @@ export async function packRunningPackage(): Promise<PackageArchive> {
   if (ownFile.endsWith('.ts')) return await packClone(join(ownFile, '../../..'))
   // This code is a chunk in dist/agent/chunks.
   const root = join(ownFile, '../../../..')
-  return packDirectory(root, root)
+  return await packDirectory(root, root)
 }
 
 /** Packs the package in `root`, with the dist/ that is in `buildRoot`. */
-export function packDirectory(root: string, buildRoot: string): PackageArchive {
+export async function packDirectory(root: string, buildRoot: string): Promise<PackageArchive> {
   // An image may have dist/agent without the rest of the package.
   if (!existsSync(join(root, 'package.json')) || !existsSync(join(buildRoot, 'dist/core'))) return UNAVAILABLE
   const manifest: PackageManifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
@@ -58,14 +59,14 @@ export function packDirectory(root: string, buildRoot: string): PackageArchive {
     const base = name === 'dist' ? buildRoot : root
     return pathsOf(base, name).map((path) => [path, readFileSync(join(base, path))] as const)
   })
-  const entries = [['package.json', Buffer.from(`${JSON.stringify(unscoped, undefined, 2)}\n`)] as const, ...files].map(
-    ([path, content]): TarEntry => ({
-      path: `package/${path}`,
-      content,
-      mode: isScript(content) ? 0o755 : 0o644,
-    }),
-  )
-  const tar = writeTar(entries)
+  const manifestFile = ['package.json', Buffer.from(`${JSON.stringify(unscoped, undefined, 2)}\n`)] as const
+  const entries = [manifestFile, ...files].map(([path, body]) => ({
+    header: { name: `package/${path}`, size: body.length, mode: isScript(body) ? 0o755 : 0o644, mtime: MTIME },
+    body,
+  }))
+  // It is bundled into the command. A clone without the development dependencies can run every other part of init.
+  const { packTar } = await import('modern-tar')
+  const tar = await packTar(entries)
   // The hash is taken before compression, whose output differs between versions of Node.js.
   const tag = `${VERSION}-${createHash('sha256').update(tar).digest('hex').slice(0, HASH_DIGITS)}`
   return { tag, file: `rollcall-${tag}.tgz`, bytes: gzipSync(tar) }
@@ -123,7 +124,7 @@ async function packClone(root: string): Promise<PackageArchive> {
       const advice = `Run "npm ci" in ${root}, then run init again.`
       throw new RollcallError('usage', `Cannot build the package. ${advice}\n${cause.message}`, { cause })
     })
-    return packDirectory(root, buildRoot)
+    return await packDirectory(root, buildRoot)
   } finally {
     process.off('exit', cleanUp)
     cleanUp()
