@@ -16,7 +16,7 @@ const MODULES = join(ROOT, 'node_modules')
 const { dependencies, devDependencies } = readJson(join(ROOT, 'package.json'))
 // The unit tests load only these development dependencies. The others take 90 MB.
 const UNIT_TEST_PACKAGES = Object.fromEntries(
-  ['esbuild', 'modern-tar', 'pg'].map((name) => [name, devDependencies[name]]),
+  ['esbuild', 'modern-tar', 'pg', 'smol-toml'].map((name) => [name, devDependencies[name]]),
 )
 // npm, Yarn and pnpm write these files last, so an interrupted install has none.
 const INSTALL_RECORDS = ['.package-lock.json', '.yarn-integrity', '.modules.yaml']

@@ -87,7 +87,7 @@ async function filesForPlatform(asked: InitPlatform | undefined, context: Projec
   const isWanted = (platform: InitPlatform): boolean => (asked ?? platform) === platform
   const workloads = isWanted('kubernetes') ? await findWorkloads(files, project) : []
   const found: PlatformFiles = {
-    fly: isWanted('fly') ? readFlyApp(files, context.flag) : undefined,
+    fly: isWanted('fly') ? await readFlyApp(files, context.flag) : undefined,
     workloads: workloads.filter(({ isRelease }) => isRelease),
     compose: isWanted('compose') ? await findComposeFiles(files, project, context.env['COMPOSE_FILE']) : [],
     others: asked === undefined ? findOtherPlatforms(files) : [],

@@ -1,3 +1,4 @@
+import { fieldsOf } from '../../../agent/config/yaml.ts'
 import type { ProjectFile, ProjectFiles } from './project-files.ts'
 import { plainSettings } from './settings.ts'
 
@@ -21,14 +22,12 @@ export interface FlyApp extends FlyConfig {
 }
 
 // These values go into commands and TOML without quoting, so they may have no other characters. A leading dash would make a flag.
-const SETTING = /^[ \t]*["']?(\w+)["']?[ \t]*=[ \t]*["'](\w[\w.-]*)["']/gm
+const PLAIN_WORD = /^\w[\w.-]*$/
 
 /** Reads the config of the app named `wanted`, or else the project's main one. Undefined if there is none. */
-export function readFlyApp(files: ProjectFiles, wanted?: string): FlyApp | undefined {
-  const all = files
-    .names('')
-    .filter((file) => /^fly([.-][\w-]+)?\.toml$/.test(file))
-    .map((file) => readConfig(files, file))
+export async function readFlyApp(files: ProjectFiles, wanted?: string): Promise<FlyApp | undefined> {
+  const paths = files.names('').filter((file) => /^fly([.-][\w-]+)?\.toml$/.test(file))
+  const all = await Promise.all(paths.map((file) => readConfig(files, file)))
   const named = all.filter(({ name }) => name !== undefined && name === wanted)
   const app = mainOf(named) ?? mainOf(all)
   return app && { ...app, others: all.filter(({ name }) => name !== undefined && name !== app.name) }
@@ -38,15 +37,29 @@ function mainOf(all: readonly FlyConfig[]): FlyConfig | undefined {
   return all.find(({ file }) => file === 'fly.toml') ?? all.find(({ file }) => file.includes('prod')) ?? all[0]
 }
 
-function readConfig(files: ProjectFiles, file: string): FlyConfig {
+async function readConfig(files: ProjectFiles, file: string): Promise<FlyConfig> {
   const [{ text } = { text: '' }] = files.read(file)
-  const [top = '', ...tables] = text.split(/^[ \t]*\[/m)
-  const { app, primary_region: region } = settingsIn(top)
-  const env = settingsIn(tables.find((table) => /^[ \t]*env[ \t]*\]/.test(table)) ?? '')
+  const table = await parseToml({ file, text }, files)
+  const { app, primary_region: region } = plainWordsIn(table)
   const settings = { file, text: plainSettings({ file, text }).text.replaceAll(/ ?= ?/g, '=') }
-  return { file, name: app, region, env, settings }
+  return { file, name: app, region, env: plainWordsIn(table['env']), settings }
 }
 
-function settingsIn(table: string): Record<string, string> {
-  return Object.fromEntries([...table.matchAll(SETTING)].map(([, key = '', value = '']) => [key, value]))
+/** An invalid file is recorded as skipped, and has no keys. */
+async function parseToml({ file, text }: ProjectFile, files: ProjectFiles): Promise<Record<string, unknown>> {
+  const { parse, TomlError } = await import('smol-toml')
+  try {
+    return parse(text)
+  } catch (error) {
+    if (!(error instanceof TomlError)) throw error
+    files.skip(file, `line ${error.line} is not valid TOML`)
+    return {}
+  }
+}
+
+function plainWordsIn(table: unknown): Record<string, string> {
+  const entries = Object.entries(fieldsOf(table)).flatMap(([key, value]) =>
+    typeof value === 'string' && PLAIN_WORD.test(value) ? [[key, value]] : [],
+  )
+  return Object.fromEntries(entries)
 }

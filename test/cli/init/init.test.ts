@@ -420,6 +420,14 @@ describe('rollcall init fly', () => {
     assert.match(first.output, /not used: Cluster\.Strategy\.Kubernetes\.DNS/)
   })
 
+  it('reads any valid fly.toml, and names the line of an invalid one', async (t) => {
+    const toml = 'notes = """\n[env]\n"""\napp = "shop"\nenv = { DNS_CLUSTER_QUERY = "ams.shop.internal" }\n'
+    const { files } = await init(t, { ...PHOENIX, 'fly.toml': toml })
+    assert.match(files['rollcall/rollcall.yaml'], /query: ams\.shop\.internal/)
+    const { output } = await init(t, { ...PHOENIX, 'fly.toml': '# shop\napp = “shop”\n' })
+    assert.match(output, /fly\.toml: line 2 is not valid TOML/)
+  })
+
   it('says what to write if no fly.toml names the app', async (t) => {
     const unnamed = { ...PHOENIX, 'fly.toml': '[processes]\n  app = "server"\n' }
     const { output } = await init(t, unnamed, { place: 'fly' })

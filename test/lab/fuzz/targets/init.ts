@@ -83,7 +83,7 @@ export function initTarget(): Target {
       const context = { files, project, archive: ARCHIVE }
       const outputs = [
         ...(used === undefined ? [] : [sourceFiles(used, [], {})]),
-        flyFiles(readFlyApp(files), context),
+        flyFiles(await readFlyApp(files), context),
         kubernetesFiles(await findWorkloads(files, project), context),
         composeFiles(await findComposeFiles(files, project), context),
       ]
