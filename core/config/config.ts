@@ -165,6 +165,18 @@ export const configSchema = z.strictObject({
   log,
 })
 
+/** A config as it is written, derived from the schema. */
+type ConfigInput = Omit<SchemaInput, 'topologies'> & { topologies: Record<string, TopologyInput> }
+type SchemaInput = z.input<typeof configSchema>
+type TopologyInput = Omit<SchemaInput['topologies'][string], 'sources'> & { sources: ('none' | SourceInput)[] }
+type SourceInput = { [Kind in keyof typeof sourceSchemas]?: z.input<(typeof sourceSchemas)[Kind]> }
+
+/**
+ * Any value, because a config may come from a parser, name a plugin, or have `${NAME}` in place of a number. In a union
+ * with `unknown` itself, an editor would not complete the keys of {@link ConfigInput}.
+ */
+type RawConfig = ConfigInput | {} | null | undefined
+
 // The core cannot read `process.env`. An empty `env` would silently use the default of a variable that is set.
 const INLINE: ConfigOrigin = { file: 'config', env: /* @__PURE__ */ new Proxy({}, { get: refuseVariable }) }
 
@@ -183,7 +195,7 @@ function refuseVariable(_env: object, name: string): never {
  * const config = parseConfig(raw, { file: 'rollcall.yaml', env: { DNS_QUERY: 'web.internal' } })
  * config.topologies.web?.intervalMs // 5000
  */
-export function parseConfig(raw: unknown, origin: ConfigOrigin = INLINE): Config {
+export function parseConfig(raw: RawConfig, origin: ConfigOrigin = INLINE): Config {
   try {
     const values = { ...origin, raw, given: interpolate(raw, origin) }
     requireUsable(values)

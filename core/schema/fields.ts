@@ -29,6 +29,7 @@ export const singleValue = z.regex(/^[^\s,]*$/, {
 })
 /** The schema of a node name as people write it, see `readName`. */
 export const node = z.pipe(
-  z.transform((raw) => readName(raw) ?? raw),
+  // The annotation is for editors. Any other value passes through, and the next schema refuses it.
+  z.transform((raw: string) => readName(raw) ?? raw),
   nodeNameSchema,
 )
