@@ -30,7 +30,6 @@ import type { AgentEventType } from './state/event-types.ts'
 import { hasLeaveEnded } from './state/leave.ts'
 import { hasRun } from './state/round.ts'
 import { describeCause } from './state/ready.ts'
-import { publicViewOf } from './status/public-view.ts'
 import type { StatusView } from './status/view.ts'
 
 /** Keeps one node in its cluster. A controller connects all listed nodes to each other instead. */
@@ -121,12 +120,11 @@ export function assembleAgent(config: Config, seams: HostSeams): AssembledAgent 
       if (warnings.length > 0) events.emit({ type: 'exposed', message: joinMessages(warnings) })
       const health = await openHealthServer(loop.config, serving)
       if (health !== undefined) tasks.push(health.closed)
-      const exporting =
-        seams.exportView?.(view, { signal, log }) ?? seams.exportMetrics?.({ view: publicViewOf(view), signal, log })
-      if (exporting !== undefined)
-        tasks.push(logFailure(() => exporting, log, 'metrics export failed, and has stopped'))
-      if (config.agent.listen !== undefined || (seams.exportView ?? seams.exportMetrics) !== undefined)
-        tasks.push(view.survey.run())
+      const { exportView } = seams
+      if (exportView !== undefined) {
+        tasks.push(logFailure(() => exportView(view, { signal, log }), log, 'metrics export failed, and has stopped'))
+      }
+      if (config.agent.listen !== undefined || exportView !== undefined) tasks.push(view.survey.run())
       watches = watchSources(sources, running)
       tasks.push(watches.ended)
     } catch (error) {

@@ -6,7 +6,6 @@ import type { Log } from '../runtime/log.ts'
 import type { Source } from '../sources/source.ts'
 import type { Distribution } from './distributions/distribution.ts'
 import type { Driver } from './distributions/driver.ts'
-import type { ExportOptions } from './status/public-view.ts'
 import type { StatusView } from './status/view.ts'
 
 /** What a program or a test can replace in an agent. */
@@ -21,8 +20,6 @@ export interface AgentSeams {
   clock?: Clock
   /** Decides what to connect and disconnect. @default `plan` of `rollcall/core` */
   plan?: typeof plan
-  /** Sends the metrics somewhere until the signal aborts. @default nothing */
-  exportMetrics?: (options: ExportOptions) => Promise<void>
 }
 
 /** The file from which `rollcall agent` has its config. */
@@ -40,6 +37,6 @@ export interface HostSeams extends AgentSeams, SocketSeam {
   configFile?: ConfigFile
   /** @default that of the distribution */
   driver?: Driver
-  /** As `exportMetrics`, with the whole view. @default nothing */
-  exportView?: (view: StatusView, options: Omit<ExportOptions, 'view'>) => Promise<void>
+  /** Sends the metrics somewhere until the signal aborts. @default nothing */
+  exportView?: (view: StatusView, options: { signal: AbortSignal; log: Log }) => Promise<void>
 }

@@ -1,6 +1,5 @@
 // Both sides of the `gen_server` protocol (call, cast and reply), plus plain sends and monitors.
 import { hasAltactSignals } from './handshake-message.ts'
-import type { Added } from '../core/common/added.ts'
 import { RollcallError } from '../core/common/error.ts'
 import type { NodeName } from '../core/model/node-name.ts'
 import { sendRequest, type CallOptions } from './request.ts'
@@ -19,7 +18,7 @@ export interface Handler {
    * Handles any other message, from a process at the node `peer`. An exit signal arrives as `{'EXIT', Pid, Reason}`, as in a process that
    * traps exits.
    */
-  info?(message: Term, peer?: Added<NodeName>): unknown
+  info?(message: Term, peer: NodeName): unknown
 }
 
 // The messages of `gen_server` are not documented. OTP keeps them stable, because clusters mix its versions.

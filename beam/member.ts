@@ -3,7 +3,6 @@
 import { once } from 'node:events'
 import { createServer, isIP, isIPv6, type Server } from 'node:net'
 import { describeError, RollcallError } from '../core/common/error.ts'
-import type { WithAdded } from '../core/common/added.ts'
 import { basenameOf, hostOf, type NodeName } from '../core/model/node-name.ts'
 import { requireModernRuntime } from '../runtime/require-runtime.ts'
 import { guardClock, guardLog } from '../runtime/guards.ts'
@@ -90,7 +89,7 @@ export interface MemberOptions extends Pick<ConnectionOptions, 'tickTimeMs' | 'm
  * This process as a node of the cluster. In terms, a list is an array, a binary a `Uint8Array`, an integer a `number` or `bigint`;
  * `atom`, `tuple`, `binary` and `charlist` create the others. Sending to a node connects to it first if necessary.
  */
-export interface StartedMember {
+export interface MemberNode {
   readonly name: NodeName
   /** The distribution port. */
   readonly port: number
@@ -139,8 +138,8 @@ export interface StartedMember {
   stop(): Promise<void>
 }
 
-/** A node for `distributionOf`: one from {@link startMember}, or a custom one, which needs neither `stay` nor `whereis`. */
-export interface MemberNode extends WithAdded<StartedMember, 'stay' | 'whereis'> {}
+/** The {@link MemberNode} that `startMember` returns. */
+export type StartedMember = MemberNode
 
 /** How a member reaches its peers, until `signal` says that it has stopped. */
 export type MemberTransport = Pick<DialOptions, 'self' | 'port' | 'epmd' | 'tls' | 'signal'>
@@ -164,7 +163,7 @@ const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }
  * await node.call({ node: 'shop@127.0.0.1', name: 'stock' }, atom('count')) // gen_server:call({stock, 'shop@127.0.0.1'}, count)
  * await node.stop()
  */
-export async function startMember(options: MemberOptions): Promise<StartedMember> {
+export async function startMember(options: MemberOptions): Promise<MemberNode> {
   requireModernRuntime('rollcall/beam')
   const { name, hidden = true, stepTimeoutMs } = options
   const log = guardLog(options.log ?? SILENT)
@@ -243,7 +242,7 @@ export async function startMember(options: MemberOptions): Promise<StartedMember
   }
 
   let stopped: Promise<void> | undefined
-  const member: StartedMember = {
+  const member: MemberNode = {
     name,
     port,
     get servesEpmd() {

@@ -7,7 +7,6 @@ import type { Member, Observation } from '../core/model/member.ts'
 import type { NodeName } from '../core/model/node-name.ts'
 import type { SystemResolver } from '../runtime/dns/resolv-conf.ts'
 import type { Log } from '../runtime/log.ts'
-import type { Schema } from './program-zod.ts'
 
 /** What rollcall passes to a source: the name of this node, the clock, the log and the network. */
 export interface SourceContext {
@@ -19,8 +18,6 @@ export interface SourceContext {
   address?: () => Member['address']
   /** The source must not announce this node. Set for single queries, as in `rollcall look`. */
   listenOnly?: boolean
-  /** @deprecated It is `listenOnly`. */
-  silent?: boolean
   /** Aborts every wait and every request of the source. */
   signal: AbortSignal
   /** Ms since the Unix epoch. */
@@ -44,6 +41,12 @@ export interface SourceContext {
   onTtl?: (ms?: number) => void
   /** Reads the system's resolv.conf(5), again at each lookup. Absent on hosts without that file (Workers). */
   resolvConf?: () => Promise<SystemResolver>
+}
+
+/** Checks a source's options. A schema of any zod version fits. */
+interface Schema<Output> {
+  parse(given: unknown): Output
+  safeParse(given: unknown): { success: true; data: Output } | { success: false; data?: never; error: Error }
 }
 
 /**

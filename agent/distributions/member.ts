@@ -3,7 +3,7 @@ import type { BeamConfig } from '../../core/config/config.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { createStream } from '../../runtime/stream.ts'
-import { type MemberNode, type StartedMember, startMember, transportOf } from '../../beam/member.ts'
+import { type MemberNode, startMember, transportOf } from '../../beam/member.ts'
 import { atom, tuple } from '../../beam/etf/term.ts'
 import { reasonOfChange } from '../../beam/nodedown-reason.ts'
 import { describeError } from '../../core/common/error.ts'
@@ -14,9 +14,6 @@ import { createDropLog, DROP_LOG, type WithDropLog } from './erlang/drop-log.ts'
 import { AGENT_PROCESS, type Intent, readNotice } from './erlang/leave-notices.ts'
 import { namesOf, notConnectedError, type PeerLinks } from './erlang/peer-links.ts'
 import { createCheckedNotices } from './erlang/restarts.ts'
-
-/** A custom node may lack these. Without `whereis`, it sends no leave notices. */
-type Optional = 'stay' | 'whereis'
 
 /** Starts a JavaScript node and returns its distribution. `close` stops the node. Rejects with the errors of `startMember`. */
 export async function openMemberDistribution(
@@ -47,9 +44,8 @@ export async function openMemberDistribution(
  * const agent = createAgent(config, { distribution: distributionOf(node) })
  * await agent.start()
  */
-export function distributionOf(given: MemberNode): Distribution {
-  const node: Omit<MemberNode, Optional> & Partial<Pick<StartedMember, Optional>> = given
-  const transport = transportOf(given)
+export function distributionOf(node: MemberNode): Distribution {
+  const transport = transportOf(node)
   const leaveNotices = createCheckedNotices(
     Date.now,
     async (peer, address) => transport && (await askCreation(peer, { ...transport, ...address })),
@@ -60,7 +56,7 @@ export function distributionOf(given: MemberNode): Distribution {
 
   /** Sends this node's intent to peers. erlang/leave-notices.ts explains the protocol. */
   function announce(peers: readonly NodeName[]): void {
-    const sender = node.whereis?.(AGENT_PROCESS)
+    const sender = node.whereis(AGENT_PROCESS)
     if (sender === undefined) return
     for (const peer of peers) {
       // The connection may have ended meanwhile. The notice is best effort.
@@ -72,7 +68,7 @@ export function distributionOf(given: MemberNode): Distribution {
 
   /** Registers the agent process, which sends and receives leave notices. If the node has two agents, only the first one does this. */
   function startAgentProcess(): () => void {
-    if (node.whereis === undefined || node.whereis(AGENT_PROCESS) !== undefined) return () => undefined
+    if (node.whereis(AGENT_PROCESS) !== undefined) return () => undefined
     const unregister = node.register(AGENT_PROCESS, {
       info(message, peer) {
         const notice = readNotice(message, peer)
@@ -118,7 +114,7 @@ export function distributionOf(given: MemberNode): Distribution {
     },
     async stay() {
       intent = 'stays'
-      node.stay?.()
+      node.stay()
     },
     farewells: leaveNotices.ages,
     notePlan: leaveNotices.check,

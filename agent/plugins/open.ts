@@ -120,7 +120,7 @@ export async function openSource(config: SourceConfig, options: OpenSourceOption
     ...(address !== undefined && { address }),
     ...(config.kind === 'function' && { incarnation: options.incarnation, report: options.report }),
     // Only single queries (`rollcall look`, `rollcall plan`) set `listenMs`, and they must not announce this node.
-    ...(listenMs !== undefined && { listenOnly: true, silent: true }),
+    ...(listenMs !== undefined && { listenOnly: true }),
     now,
     ...(intervalMs > 0 && { intervalMs }),
     ...(options.followsTtl && { onTtl: (ms = Infinity) => void (ttlMs = Math.min(ttlMs, ms)) }),

@@ -49,12 +49,6 @@ export interface PluginResponse {
   readonly json: <Body = unknown>(read?: (body: unknown) => Body) => Body
 }
 
-/**
- * The context of `look` and `watch`. An agent always passes `request`. It is optional here only so that a program can
- * call a plugin with a context of its own, so annotate the parameter as `PluginContext` to use it.
- */
-type LookupContext = SourceContext & Partial<Pick<PluginContext, 'request'>>
-
 /** Any other value. A plugin for an earlier release may use the name for its own purpose, so the agent only warns. */
 type OwnUse = {} | null | undefined
 
@@ -70,9 +64,9 @@ export interface SourcePlugin<Options = Record<string, unknown>> {
   /** Checks the options: `parse` returns them or throws. A zod schema fits. Without it the options are passed on unchecked. */
   readonly options?: { parse(given: unknown): Options }
   /** Queries the source once. It must throw if the query fails, because an empty list means that there are no nodes. The error's `code` is kept. */
-  look?(options: Options, context: LookupContext): PluginResult | Promise<PluginResult>
+  look?(options: Options, context: PluginContext): PluginResult | Promise<PluginResult>
   /** Yields the whole list at the start, after each change, and at least every `context.intervalMs`, until `context.signal` aborts. */
-  watch?(options: Options, context: LookupContext): AsyncIterable<PluginResult>
+  watch?(options: Options, context: PluginContext): AsyncIterable<PluginResult>
   /**
    * Tells others that this node leaves the cluster. It has 2 s, and the node leaves even if it fails. A running watch
    * must then stop announcing the node. If the node restarts, the agent calls the plugin's factory again.
@@ -84,17 +78,5 @@ export interface SourcePlugin<Options = Record<string, unknown>> {
   readonly listenMs?: ((options: Options) => number) | OwnUse
 }
 
-/**
- * A {@link SourcePlugin} that returns only observations, so that its caller need not check for an array.
- *
- * @example
- * export default {
- *   async look(_options, { source, now }) {
- *     return { source, at: now(), outcome: 'complete', members: [{ node: 'app@10.0.0.5', status: 'up' }] }
- *   },
- * } satisfies CustomSource
- */
-export interface CustomSource<Options = Record<string, unknown>> extends Pick<SourcePlugin<Options>, 'options'> {
-  look?(options: Options, context: SourceContext): Promise<Observation>
-  watch?(options: Options, context: SourceContext): AsyncIterable<Observation>
-}
+/** Another name for {@link SourcePlugin}. */
+export type CustomSource<Options = Record<string, unknown>> = SourcePlugin<Options>

@@ -1,5 +1,4 @@
 // The plan as the agent reports it, for `Agent.plan()` and /v1/plan: the result of `plan()`, and what became of its steps.
-import type { Added } from '../../core/common/added.ts'
 import type { ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Plan } from '../../core/plan/types.ts'
@@ -11,7 +10,7 @@ export interface DialFailure extends Readonly<ErrorInfo> {
   /** How many dials have failed in a row, this one included. */
   readonly attempt: number
   /** When the first of them failed, ms since the Unix epoch. */
-  readonly since?: Added<number>
+  readonly since: number
 }
 
 /** One group of a controller. */

@@ -29,7 +29,7 @@ export const client: Client = createClient({ url: 'http://127.0.0.1', topology: 
 export const member: Member = up('app@10.0.0.1')
 `,
 
-  'plugin.ts': `import type { CustomSource, PluginContext, SourcePlugin } from 'rollcall/agent'
+  'plugin.ts': `import type { CustomSource, SourcePlugin } from 'rollcall/agent'
 
 export const names = { look: () => ['app@10.0.0.1'] } satisfies SourcePlugin
 export const members: SourcePlugin<{ ip: string }> = {
@@ -42,19 +42,14 @@ export const members: SourcePlugin<{ ip: string }> = {
 export const wrong: SourcePlugin = { look: () => [{ status: 'up' }] }
 
 export const complete: SourcePlugin<{ url: string }> = {
-  look: async ({ url }, { request }: PluginContext) => (await request(url)).json((body) => body as string[]),
+  look: async ({ url }, { request }) => (await request(url)).json((body) => body as string[]),
   leave: async ({ url }, { request }) => void (await request(url, { method: 'DELETE' })),
   // @ts-expect-error The options have their type here too.
   listenMs: ({ heartbeat }) => heartbeat,
   periodMs: 60_000,
 }
 
-// The caller of a CustomSource gets observations, never an array.
-export async function outcomeOf(source: CustomSource, ...given: Parameters<Required<CustomSource>['look']>): Promise<unknown> {
-  for await (const { outcome } of source.watch?.(...given) ?? []) return outcome
-  return (await source.look?.(...given))?.outcome
-}
-export const widened = (source: CustomSource): SourcePlugin => source
+export const custom: CustomSource = names
 `,
 
   'functions.ts': `import { parseConfig } from 'rollcall/core'

@@ -8,7 +8,6 @@ import { createApp } from '../../functions/index.ts'
 import { serve } from '../../functions/node.ts'
 import { createFakeMesh } from '../support/fakes.ts'
 import { freePort } from '../support/free-ports.ts'
-import { createMemoryLog } from '../support/scripted.ts'
 import { until } from '../support/until.ts'
 import { withRequest } from '../support/request.ts'
 
@@ -17,8 +16,8 @@ const topologies = { web: { sources: [{ static: { nodes: [SELF, PEER] } }] } }
 const config = parseConfig({ node: SELF, topologies, auth: 'none' })
 const fail = () => assert.fail('broken')
 
-async function connectsPeer(t, seams, change = {}) {
-  const distribution = Object.assign(createFakeMesh(SELF), change)
+async function connectsPeer(t, seams) {
+  const distribution = createFakeMesh(SELF)
   const agent = createAgent(config, { distribution, ...seams })
   t.after(() => agent.stop())
   await agent.start()
@@ -53,11 +52,4 @@ describe('a faulty logger', () => {
       }
     })
   }
-})
-
-it("an agent logs the errors of a program's exportMetrics and notePlan, and goes on", async (t) => {
-  const log = createMemoryLog()
-  await connectsPeer(t, { log, exportMetrics: async () => fail() }, { notePlan: fail })
-  const errors = new Set(log.lines.filter(({ level }) => level === 'error').map(({ message }) => message))
-  assert.deepEqual(errors, new Set(['metrics export failed, and has stopped', "the distribution's notePlan() failed"]))
 })
