@@ -6,7 +6,6 @@ import { type Clock, systemClock } from '../../runtime/clock.ts'
 import { createPluginLog } from '../../runtime/emit-event.ts'
 import type { RedactingContext } from '../../sources/shared/redacted-source.ts'
 import type { Source, SourceContext } from '../../sources/source.ts'
-import { readHooks } from './hooks.ts'
 import type { PluginContext, SourcePlugin } from './plugin.ts'
 import { createRequest } from './request.ts'
 import { checkResult } from './result.ts'
@@ -44,12 +43,12 @@ export function adaptPlugin<Options>(
 ): Source<unknown> {
   const { run, call, explain } = containment
   const optionsOf = (given: unknown) => (fixed === undefined ? (given as Options) : fixed.options)
-  const { leave, periodMs, listenMs, takeWarnings } = readHooks(plugin)
+  const { periodMs } = plugin
+  const listenMs = plugin.listenMs?.bind(plugin)
 
   /** Gives the plugin a signal of its own, so that its listeners run in its scope. `end` aborts it too. */
   function enter(outer: RedactingContext): { context: PluginContext; end: () => void } {
     containment.onCall(outer)
-    for (const warning of takeWarnings()) outer.log.warn({ source: outer.source }, warning)
     const own = new AbortController()
     const end = () => {
       outer.signal.removeEventListener('abort', end)
@@ -83,7 +82,7 @@ export function adaptPlugin<Options>(
   return {
     options: z.unknown(),
     ...(periodMs !== undefined && { periodMs }),
-    ...(listenMs !== undefined && { listenMs: (given) => run(() => listenMs(optionsOf(given))) as number }),
+    ...(listenMs !== undefined && { listenMs: (given) => run(() => listenMs(optionsOf(given))) }),
     ...(plugin.look !== undefined && {
       look: (given, outer) =>
         within(outer, async (context) => {
@@ -115,10 +114,10 @@ export function adaptPlugin<Options>(
         }
       },
     }),
-    ...(leave !== undefined && {
+    ...(plugin.leave !== undefined && {
       // Not with `call`: an earlier unhandled error must not keep the plugin from announcing the leave.
       leave: (given, outer) =>
-        within(outer, (context) => run(async () => void (await leave(optionsOf(given), context)))),
+        within(outer, (context) => run(async () => void (await plugin.leave?.(optionsOf(given), context)))),
     }),
   }
 }

@@ -12,7 +12,7 @@ import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import type { Source, SourceContext } from '../../sources/source.ts'
 import { adaptPlugin, type Containment } from './adapter.ts'
-import { importPlugin, reasonOf } from './import-plugin.ts'
+import { checkListenMs, importPlugin, reasonOf } from './import-plugin.ts'
 import type { SourcePlugin } from './plugin.ts'
 import { createPluginScope } from './scope.ts'
 
@@ -59,6 +59,7 @@ async function openSource(
     },
   )
   const options = scope.run(() => parseOptions(plugin, given, where))
+  scope.run(() => checkListenMs(plugin, options, fail))
   const containment: Containment = {
     ...scope,
     onCall: (context) => void (log = context.log),

@@ -91,16 +91,34 @@ function requirePlugin(exported: unknown, fail: MakeConfigError): SourcePlugin<u
   if (typeof source !== 'object' || source === null || (source.look ?? source.watch) === undefined) {
     throw fail(`the plugin must be an object with look or watch, but is ${excerpt(exported)}`)
   }
-  for (const key of ['look', 'watch'] as const) {
+  for (const key of ['look', 'watch', 'leave', 'listenMs'] as const) {
     const method = source[key]
     if (method !== undefined && typeof method !== 'function') {
       throw fail(`the plugin's ${key} must be a function, but is ${excerpt(method)}`)
     }
   }
+  if (source.periodMs !== undefined) requireDuration('periodMs', source.periodMs, fail)
   const { parse } = (source.options ?? { parse: () => undefined }) as { parse?: unknown }
   if (typeof parse !== 'function')
     throw fail(`the plugin's options must have a parse function, but is ${excerpt(source.options)}`)
   return source as SourcePlugin<unknown>
+}
+
+/** Throws the error that `fail` makes if the plugin's `listenMs` gives no duration for these options. */
+export function checkListenMs(plugin: SourcePlugin<unknown>, options: unknown, fail: MakeConfigError): void {
+  if (plugin.listenMs === undefined) return
+  let ms: unknown
+  try {
+    ms = plugin.listenMs(options)
+  } catch (cause) {
+    throw fail(`the plugin's listenMs failed: ${reasonOf(cause)}`)
+  }
+  requireDuration('listenMs', ms, fail)
+}
+
+function requireDuration(name: string, ms: unknown, fail: MakeConfigError): void {
+  if (typeof ms === 'number' && ms > 0 && ms < Infinity) return
+  throw fail(`the plugin's ${name} must be a positive number of milliseconds, but is ${excerpt(ms)}`)
 }
 
 /** The first line of what a plugin threw, because a reason must fit in one sentence. */

@@ -2,7 +2,7 @@
 // runs all of them, and docs/guides/plugins.md is the guide.
 import type { Member, Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { SourceContext } from '../../sources/source.ts'
+import type { Source, SourceContext } from '../../sources/source.ts'
 
 /**
  * The result of one lookup. An array is the complete list, of node names or of members whose `status` is `up` by default. An observation can
@@ -49,9 +49,6 @@ export interface PluginResponse {
   readonly json: <Body = unknown>(read?: (body: unknown) => Body) => Body
 }
 
-/** Any other value. A plugin for an earlier release may use the name for its own purpose, so the agent only warns. */
-type OwnUse = {} | null | undefined
-
 /**
  * A source in a file or an npm package. The module exports it as default or as `source`, or exports a function that returns it. That function is
  * called once for each source in the config, so that each has its own state. It gets an `AbortSignal` as
@@ -60,7 +57,8 @@ type OwnUse = {} | null | undefined
  * @example
  * export default { look: () => ['app@10.0.0.5', 'app@10.0.0.6'] } satisfies SourcePlugin
  */
-export interface SourcePlugin<Options = Record<string, unknown>> {
+export interface SourcePlugin<Options = Record<string, unknown>>
+  extends Pick<Source<Options>, 'periodMs' | 'listenMs'> {
   /** Checks the options: `parse` returns them or throws. A zod schema fits. Without it the options are passed on unchecked. */
   readonly options?: { parse(given: unknown): Options }
   /** Queries the source once. It must throw if the query fails, because an empty list means that there are no nodes. The error's `code` is kept. */
@@ -71,11 +69,7 @@ export interface SourcePlugin<Options = Record<string, unknown>> {
    * Tells others that this node leaves the cluster. It has 2 s, and the node leaves even if it fails. A running watch
    * must then stop announcing the node. If the node restarts, the agent calls the plugin's factory again.
    */
-  readonly leave?: ((options: Options, context: PluginContext) => void | Promise<void>) | OwnUse
-  /** How far apart the results of a watch may be, in ms, if that is longer than the interval. @default the interval */
-  readonly periodMs?: number | OwnUse
-  /** How long a single lookup listens to a plugin without `look`, in ms. @default until the first result */
-  readonly listenMs?: ((options: Options) => number) | OwnUse
+  leave?(options: Options, context: PluginContext): unknown
 }
 
 /** Another name for {@link SourcePlugin}. */

@@ -106,7 +106,7 @@ it("a plugin's listenMs makes a single lookup take the last result within that t
   assert.deepEqual(nodesOf(await lookup), [A, B])
 })
 
-describe('a plugin that uses one of these names for its own purpose lists its nodes, with one warning', () => {
+describe('a plugin is refused, with the name of the property, if it has', () => {
   const members = [
     { leave: 'Goodbye' },
     { leave: null },
@@ -120,15 +120,7 @@ describe('a plugin that uses one of these names for its own purpose lists its no
   for (const member of members) {
     const [[name, value]] = Object.entries(member)
     it(`${name}: ${String(value)}`, async () => {
-      const source = await open({
-        ...member,
-        async *watch() {
-          yield [A, B]
-        },
-      })
-      for (let count = 0; count < 2; count++) assert.deepEqual(nodesOf(await source.look(signal)), [A, B])
-      assert.equal(source.log.lines.filter((line) => line.includes(`plugin's ${name}`)).length, 1)
-      assert.deepEqual([source.leave, source.silenceMs], [undefined, (await open({ look })).silenceMs])
+      await assert.rejects(open({ ...member, look }), { code: 'config', message: new RegExp(`plugin's ${name} `) })
     })
   }
 })
@@ -254,11 +246,3 @@ it('a plugin emits an event of sources by logging its type, once', async (t) => 
   await agent.discover()
   assert.deepEqual(sources, ['mine'])
 })
-
-for (const name of ['leave', 'periodMs', 'listenMs']) {
-  it(`a plugin whose getter ${name} throws lists its nodes, with a warning`, async () => {
-    const source = await open(Object.defineProperty({ look }, name, { get: () => assert.fail('not connected yet') }))
-    assert.deepEqual(nodesOf(await source.look(signal)), [A, B])
-    assert.match(source.log.lines.join('\n'), new RegExp(`plugin's ${name}`))
-  })
-}
