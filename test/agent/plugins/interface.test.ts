@@ -7,6 +7,8 @@ import { adaptPlugin } from '../../../agent/plugins/adapter.ts'
 import { openSource } from '../../../agent/plugins/open.ts'
 import { currentPlugin } from '../../../agent/plugins/scope.ts'
 import { parseConfig } from '../../../core/config/config.ts'
+import { up } from '../../../core/model/member.ts'
+import { noticesOf } from '../../../core/model/notice.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 import { createFakeLog, createFakeMesh } from '../../support/fakes.ts'
 import { lend } from '../../support/lent-plugin.ts'
@@ -212,15 +214,50 @@ describe('an error in the code of a plugin', () => {
   })
 })
 
-it("a plugin's notices are kept if its reason is their summary, and are its own data otherwise", async () => {
-  const notices = [{ kind: 'warning', code: 'slow', message: 'The inventory is slow.' }]
-  const noticesOf = async (remarks) => {
-    const observation = { source: 'mine', at: 1, outcome: 'complete', members: [], ...remarks }
-    return (await (await open({ look: () => observation })).look(signal)).notices
+describe("a plugin's notices", () => {
+  const slow = { kind: 'warning', code: 'slow', message: 'The inventory is slow.' }
+
+  async function observe(fields) {
+    const observation = { source: 'mine', at: 1, outcome: 'complete', members: [up(A)], ...fields }
+    const source = await open({ look: () => observation })
+    return await source.look(signal)
   }
-  assert.deepEqual(await noticesOf({ notices, reason: notices[0].message }), notices)
-  for (const own of [notices, [], ['maintenance'], 5])
-    assert.equal(await noticesOf({ notices: own, reason: 'x' }), undefined)
+
+  it('are kept, and give the observation its reason and code', async () => {
+    const empty = { kind: 'empty', code: 'no_such_group', message: 'The inventory has no group named web.' }
+    const { notices, reason, code } = await observe({ members: [], notices: [empty] })
+    assert.deepEqual({ notices, reason, code }, { notices: [empty], reason: empty.message, code: 'no_such_group' })
+  })
+
+  it('include its reason, once', async () => {
+    const failedPage = { kind: 'partial', message: 'Page 2 failed.' }
+    for (const given of [[slow], [failedPage, slow]]) {
+      const { notices } = await observe({ outcome: 'partial', reason: failedPage.message, notices: given })
+      assert.deepEqual(notices, [failedPage, slow])
+    }
+  })
+
+  it('do not hide its reason if there are none', async () => {
+    const observation = await observe({ reason: slow.message, code: slow.code, notices: [] })
+    assert.deepEqual(noticesOf(observation, 1), [slow])
+  })
+
+  it('are kept beside the notice of a skipped entry', async () => {
+    const { outcome, notices } = await observe({ members: [up(A), 5], notices: [slow] })
+    assert.equal(outcome, 'partial')
+    assert.deepEqual(
+      notices.map(({ kind }) => kind),
+      ['warning', 'partial'],
+    )
+  })
+
+  it('fail the lookup if they are invalid', async () => {
+    for (const notices of [['maintenance'], [{ ...slow, kind: 'error' }], 5]) {
+      const { code, message } = errorOf(await observe({ notices }))
+      assert.equal(code, 'bad_observation')
+      assert.match(message, /invalid notices/)
+    }
+  })
 })
 
 it("a plugin's options may be a schema of another version of zod", async () => {
