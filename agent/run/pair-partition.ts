@@ -16,8 +16,7 @@
 // - A node that is connected to no member sends no report through a relay, unless it is out or lost its connections within the last 20 s.
 // - A check that fails or times out leaves the node where it is, in or out.
 //
-// This is not consensus: reports can be stale, and until one gets through, `global` still disconnects healthy nodes. A 0.1.0 sidecar that lacks this
-// protocol may reconnect the node that stays out.
+// This is not consensus: reports can be stale, and until one gets through, `global` still disconnects healthy nodes.
 import type { ErrorInfo } from '../../core/common/error.ts'
 import { traitsOf } from '../../core/model/dial-errors.ts'
 import type { NodeName } from '../../core/model/node-name.ts'

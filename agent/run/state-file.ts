@@ -13,7 +13,7 @@ import type { Clock } from '../../runtime/clock.ts'
 import { emitEvent } from '../../runtime/emit-event.ts'
 import type { DeferredWarning } from '../state/inputs.ts'
 
-/** The contents of the file. Older versions ignore the warnings and the pause. */
+/** The contents of the file. A stored file may lack the warnings and the pause. */
 type StoredState = State & { readonly deferredWarnings?: readonly DeferredWarning[]; readonly paused?: true }
 
 /** What an earlier run has left. */

@@ -47,9 +47,8 @@ export async function sendCommand(path: string, command: ControlCommand, node?: 
   const document = parse(text)
   if (status === '200') return document
   const { code = `${command}_failed`, detail = `It responded with HTTP ${status}: ${text}` } = document as Problem
-  const cause = status === '404' ? 'It runs an older version of rollcall. Restart it with this one.' : detail
   const action = node === undefined ? command : `${command} the node`
-  throw new AnyCodeError(code, `The agent could not ${action}. ${cause}`)
+  throw new AnyCodeError(code, `The agent could not ${action}. ${detail}`)
 }
 
 /** Whether a program accepts connections at this address. Rejects if this user may not connect to the socket there. */

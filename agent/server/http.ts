@@ -55,7 +55,7 @@ export async function serveHealth(
     }
     if (request.method !== 'GET' && request.method !== 'HEAD') {
       const detail =
-        'This port is read-only and accepts only GET. For reload, remove, leave, discover, pause and resume, run the rollcall command of this version, which uses the control socket (agent.control).'
+        'This port is read-only and accepts only GET. For reload, remove, leave, discover, pause and resume, run the rollcall command, which uses the control socket (agent.control).'
       return { ...problem(405, 'method_not_allowed', detail), headers: { Allow: 'GET, HEAD' } }
     }
     const [path = '', query] = request.url?.split('?', 2) ?? []

@@ -32,22 +32,9 @@ const NO_HOLDS: Readonly<Record<HoldReason, number>> = {
   not_chosen: 0,
 }
 
-// Existing alerts and dashboards may query these names.
-const DEPRECATED_NAMES: Readonly<Record<string, string>> = {
-  rollcall_source_asked_timestamp_seconds: 'rollcall_source_asked_seconds',
-  rollcall_source_answered_timestamp_seconds: 'rollcall_source_answered_seconds',
-}
-
-/** The metrics of an agent in the text format of Prometheus, some of them also under a deprecated name. */
+/** The metrics of an agent in the text format of Prometheus. */
 export function describeMetrics(view: StatusView): string {
-  const metrics = metricsOf(view)
-  const deprecated = metrics.flatMap((metric) => {
-    const name = DEPRECATED_NAMES[metric.name]
-    // Under these names an unknown time has no sample. With 0, an alert on stale responses would fire at every start.
-    const samples = metric.samples.filter(([, value]) => value > 0)
-    return name === undefined ? [] : { ...metric, name, help: `Deprecated name of ${metric.name}.`, samples }
-  })
-  return renderMetrics([...metrics, ...deprecated])
+  return renderMetrics(metricsOf(view))
 }
 
 /**

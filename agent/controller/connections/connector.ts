@@ -2,7 +2,7 @@
 //
 // A node has one connection for each name, and a new one replaces the old. So two controllers with one name could take the node from each other
 // without end. Invariant: a controller replaces only a connection that it gave up itself. The dead connection of another process is ended by its
-// watcher. A 0.1.0 controller does neither: it replaces any connection, and its dead connection lasts until the node's tick time.
+// watcher.
 import { Socket } from 'node:net'
 import type { BeamConfig } from '../../../core/config/config.ts'
 import { describeError, RollcallError } from '../../../core/common/error.ts'

@@ -1,8 +1,8 @@
 // Applies the `hosts` of a discovery function's topology. The function applies them to the plans that it makes, but an
 // agent makes its own. Without this, anyone who may register could have it dial any host.
 //
-// Before 0.5.0 agents ignored these hosts, so a working cluster may have nodes outside them. Two rules keep it
-// connected: a list that lacks such a node is partial, and so removes nobody, and that node's own agent dials all.
+// A working cluster may have nodes outside these hosts. Two rules keep it connected: a list that lacks such a node is
+// partial, and so removes nobody, and that node's own agent dials all.
 import type { Listing } from '../../../clients/typescript/client.ts'
 import { hostOutside } from '../../../core/model/allowlist.ts'
 import { type Member, memberNamed, type Observation } from '../../../core/model/member.ts'

@@ -31,8 +31,8 @@ interface ReporterOptions {
 
 // The function counts the report of a plan request for 90 s.
 const REFRESH_MS = 55_000
-// After a refusal. An older function also makes a whole plan for each request, which is costly in a large cluster.
-const UNSUPPORTED_MS = 3_600_000
+// The pause after a refusal. A token seldom gains a scope while the agent runs.
+const FORBIDDEN_MS = 3_600_000
 
 /** The last report that was sent, and when it was first and last sent. */
 export interface SentReport {
@@ -89,8 +89,7 @@ export function createReporter({ self, read, keeper, client, clock, log }: Repor
     const body = JSON.stringify({ self, connected: [], report: { ...report, sentAt: clock.now() } })
     const request = { method: 'POST', path: `${topologyUrl(client)}/plan`, headers: { Prefer: 'return=minimal' }, body }
     try {
-      const { status } = await call(request, { signal })
-      if (status !== 204) pauseReports('the discovery function is older than 0.4.0')
+      await call(request, { signal })
     } catch (error) {
       const { code, message, retryAfterMs = 0 } = describeError(error)
       sent = { ...sent, report: undefined }
@@ -102,7 +101,7 @@ export function createReporter({ self, read, keeper, client, clock, log }: Repor
   }
 
   function pauseReports(cause: string): void {
-    pause = { at: clock.now(), ms: UNSUPPORTED_MS }
+    pause = { at: clock.now(), ms: FORBIDDEN_MS }
     log.info({}, `the discovery function will not show this node's health: ${cause}`)
   }
 

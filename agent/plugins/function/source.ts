@@ -366,10 +366,8 @@ function limitsOf({ sources }: Listing): { holdsMs?: number; most?: number } {
 /** Returns the reasons of the function's sources, if they list no node. */
 function emptyReasonOf({ members, sources }: Listing): { reason?: string; code?: string } {
   if (members.length > 0) return {}
-  // An older function sends no notices.
-  const empty = sources.flatMap(
-    ({ source, reason, code, notices = reason ? [{ kind: 'empty', code, message: reason }] : [] }) =>
-      notices.filter(({ kind }) => kind === 'empty').map((notice) => ({ source, ...notice })),
+  const empty = sources.flatMap(({ source, notices = [] }) =>
+    notices.filter(({ kind }) => kind === 'empty').map((notice) => ({ source, ...notice })),
   )
   const reasons = empty.map(({ source, message }) => `${message} (source ${source})`)
   const code = empty.find((each) => each.code !== undefined)?.code

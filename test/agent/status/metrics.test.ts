@@ -73,16 +73,6 @@ test('the metrics show the plan, its sources and the connections', () => {
   assert.equal(valuesOf(text, 'source_answered_timestamp_seconds')[0], '{topology="web",source="dns"} 1')
 })
 
-test('the times of a source also have their deprecated names, where an unknown time has no value', () => {
-  const sources = [complete('dns', 1_000, [SELF]), { ...complete('ec2', 0, []), ...failed }]
-  const text = metricsFor(plan(undefined, inputOf(sources)))
-  assert.deepEqual(valuesOf(text, 'source_asked_seconds'), [
-    '{topology="web",source="dns"} 1',
-    '{topology="web",source="ec2"} 1.5',
-  ])
-  assert.deepEqual(valuesOf(text, 'source_answered_seconds'), ['{topology="web",source="dns"} 1'])
-})
-
 test('a controller has a metric for each listed node that it could not connect, for at most 100', () => {
   const far = Array.from({ length: 150 }, (_, index) => `far@10.0.1.${index}`)
   const listed = complete('dns', 1_000, [B, C, D, ...far])

@@ -10,12 +10,12 @@ const ALL = nodes(6)
 const [N1, N2, N3, N4] = ALL as [string, string, string, string]
 
 /** Starts a mesh during faults that last for 10 minutes. Returns the netsplits and the connections at the end of each minute. */
-async function minutesOf(faults: NetworkFault[], older: string[] = [], more: Step[] = []) {
+async function minutesOf(faults: NetworkFault[], more: Step[] = []) {
   const steps = [...faults.map((fault): Step => ({ at: 0, do: 'network', fault, forMs: 10 * MINUTE })), ...more]
   const counts = { netsplits: 0, unavoidable: 0 }
   const minutes = [{ ...counts, links: 0 }]
   const { violations } = await run(
-    { name: 'pairs', about: 'nodes that cannot meet', nodes: ALL, older, steps, durationMs: 11 * MINUTE },
+    { name: 'pairs', about: 'nodes that cannot meet', nodes: ALL, steps, durationMs: 11 * MINUTE },
     {
       seed: 1,
       invariants,
@@ -42,20 +42,9 @@ describe('in a mesh of six', () => {
     })
   }
 
-  test('old agents cause netsplits without end, and with some new ones among them no more', async () => {
-    const broken: NetworkFault[] = [{ kind: 'partition', left: [N1], right: [N2] }]
-    const old = await minutesOf(broken, ALL)
-    assert.ok(old(9).netsplits > old(8).netsplits)
-    assert.equal(old(9).unavoidable, 0)
-    for (const older of [[N2, N4], ALL.slice(2)]) {
-      const { netsplits } = (await minutesOf(broken, older))(9)
-      assert.ok(netsplits <= old(9).netsplits, `${netsplits} against ${old(9).netsplits}`)
-    }
-  })
-
   test('a node that nobody can dial is connected to all, and its stop costs the smallest number of netsplits', async () => {
     const stop: Step = { at: 5 * MINUTE, do: 'crash', node: N1, unlistMs: 0 }
-    const after = await minutesOf([{ kind: 'firewall', from: ALL, to: [N1] }], [], [stop])
+    const after = await minutesOf([{ kind: 'firewall', from: ALL, to: [N1] }], [stop])
     assert.equal(after(1).links, 15)
     assert.deepEqual(after(9), { netsplits: after(1).netsplits + 5, unavoidable: 5, links: 10 })
   })

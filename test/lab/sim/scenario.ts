@@ -32,6 +32,4 @@ export interface Scenario {
   readonly boots?: boolean
   /** Whether each basename is a cluster of its own. */
   readonly isSplit?: boolean
-  /** Nodes whose agents neither say that they leave nor ask about pairs, as those of the first releases. */
-  readonly older?: readonly NodeName[]
 }

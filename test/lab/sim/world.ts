@@ -240,7 +240,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
     }
     agents.set(node, view)
     hidden.end(node)
-    if (!scenario.older?.includes(node)) intents.begin(node, () => EPOCH_MS + now() + machine.clockOffsetMs)
+    intents.begin(node, () => EPOCH_MS + now() + machine.clockOffsetMs)
     for (const monitor of monitors) monitor.agentStarted?.(view, rememberedBy(node))
     startDriver(environmentOf(view))
   }
@@ -337,7 +337,7 @@ export function createWorld(scenario: Scenario, { seed, algorithm, startDriver }
       },
       // Members have no `global`, so a pair that cannot meet costs the others nothing.
       pairs:
-        scenario.mesh === 'members' || scenario.older?.includes(self)
+        scenario.mesh === 'members'
           ? undefined
           : pairsOf(self, {
               time,

@@ -190,7 +190,8 @@ test('a source that is down behind the function is reported as failing, and the 
 
 test('the reason for an empty list there is the reason here', async (t) => {
   const details = { reason: 'NXDOMAIN for A web.test from udp://10.0.0.53:53', code: 'dns_nxdomain' }
-  const sources = [{ source: 'dns', outcome: 'complete' as const, ageMs: 0, ...details }]
+  const notices = [{ kind: 'empty' as const, code: details.code, message: details.reason }]
+  const sources = [{ source: 'dns', outcome: 'complete' as const, ageMs: 0, ...details, notices }]
   const { look } = await setUp(t, responding({ members: [], sources }))
   const { at: _at, ...observation } = await look()
   const reason = `the discovery function reports ${details.reason} (source dns)`

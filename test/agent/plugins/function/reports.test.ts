@@ -154,19 +154,14 @@ it('a report is news as in the Erlang client', () => {
 
 const FORBIDDEN = { type: '', title: '', status: 403, code: 'verb_forbidden', detail: 'No plan scope.' }
 
-for (const [cause, response] of Object.entries({
-  'an older function makes a plan instead': () => Response.json({}),
-  'its token may only read': () => Response.json(FORBIDDEN, { status: 403 }),
-})) {
-  it(`a sidecar stops reporting without a warning if ${cause}`, async (t) => {
-    const intercept = ({ method }) => (method === 'POST' ? response() : undefined)
-    const { runAgent, clock, sent, log } = start({ register: false, intercept })
-    await runAgent(t)
-    await clock.advance(180_000)
-    assert.deepEqual(sent, ['POST'])
-    assert.deepEqual(
-      log.lines.filter(({ message }) => message.includes('health')).map(({ level }) => level),
-      ['info'],
-    )
-  })
-}
+it('a sidecar stops reporting without a warning if its token may only read', async (t) => {
+  const intercept = ({ method }) => (method === 'POST' ? Response.json(FORBIDDEN, { status: 403 }) : undefined)
+  const { runAgent, clock, sent, log } = start({ register: false, intercept })
+  await runAgent(t)
+  await clock.advance(180_000)
+  assert.deepEqual(sent, ['POST'])
+  assert.deepEqual(
+    log.lines.filter(({ message }) => message.includes('health')).map(({ level }) => level),
+    ['info'],
+  )
+})

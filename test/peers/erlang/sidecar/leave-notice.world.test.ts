@@ -145,7 +145,7 @@ for (const otp of releases) {
       await runJob(leave)
     })
 
-    test('keeps the connection of a node without an agent, as of one with an older agent', async (t) => {
+    test('keeps the connection of a node without an agent', async (t) => {
       const [a, b] = [await start(t), await start(t)]
       const agent = await sidecar(t, a)
       await agent.leave()
