@@ -117,6 +117,7 @@ const PLUGIN_NEEDS = [
   'beam/etf/codec.ts',
   'beam/etf/term.ts',
   'runtime/clock.ts',
+  'runtime/http/body.ts',
   'runtime/http/ca.ts',
   'runtime/http/failure.ts',
   'runtime/http/node-fetch.ts',

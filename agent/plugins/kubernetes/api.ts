@@ -11,10 +11,11 @@ import {
   type WatchEvent,
 } from '../../../core/sources/kubernetes.ts'
 import { redact, tokensIn } from '../../../core/schema/redact.ts'
+import { readBody } from '../../../runtime/http/body.ts'
 import { networkError } from '../../../runtime/http/failure.ts'
 import { type Connections, createConnections } from '../../../runtime/http/node-fetch.ts'
 import type { PluginContext } from '../plugin.ts'
-import { parseBoundedJson, readLines, readStart } from './json.ts'
+import { parseBoundedJson, readLines } from './json.ts'
 import { findTarget, type InClusterConfig } from './in-cluster-config.ts'
 
 /** The two requests that a source makes, for one resource in one namespace. */
@@ -93,12 +94,11 @@ export function createApi({ options, namespace, context, inCluster }: ApiOptions
       const given = { headers: { Accept: 'application/json', ...headers }, signal }
       // `request` waits for the end of a response, so the stream uses `fetch` itself.
       const response = await withNetworkError(() => fetch(target, given), { target, signal })
-      const body = response.body ?? empty()
-      if (response.status === 200 && isJson(response)) return eventsOf(body, tokensIn(headers))
+      if (response.status === 200 && isJson(response)) return eventsOf(response.body ?? empty(), tokensIn(headers))
       // Read the body in any case, because an unread body keeps its connection open.
-      const text = await withNetworkError(() => readStart(body, MAX_ERROR_BYTES), { target, signal })
-      // For an error status, `request` throws the same error as in `list`.
-      const replay = async () => new Response(text || null, response)
+      const bytes = await withNetworkError(() => readBody(response.body, MAX_ERROR_BYTES), { target, signal })
+      // For an error status, `request` throws the same error as in `list`. A status such as 204 allows no body.
+      const replay = async () => new Response(bytes?.length ? bytes : null, response)
       const advice = adviceFor('watch', options, namespace)
       await context.request(target, { headers, timeoutMs: TIMEOUT_MS, advice, fetch: replay, signal })
       throw notJsonError(target, response)

@@ -8,18 +8,6 @@ const QUOTE = 0x22
 const BACKSLASH = 0x5c
 const LINE_FEED = 0x0a
 
-/** Reads the first `maxBytes` of a stream as text, for a message. */
-export async function readStart(chunks: AsyncIterable<Uint8Array>, maxBytes: number): Promise<string> {
-  const parts: Uint8Array[] = []
-  let bytes = 0
-  for await (const chunk of chunks) {
-    parts.push(chunk)
-    bytes += chunk.byteLength
-    if (bytes >= maxBytes) break
-  }
-  return Buffer.concat(parts).toString('utf8', 0, maxBytes)
-}
-
 /**
  * Gives the lines of a stream as they arrive. If the connection breaks, the last line is incomplete: text without a line break after it is
  * dropped. Throws `bad_answer` if a line has more than `maxBytes`.

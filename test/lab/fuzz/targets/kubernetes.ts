@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { parseBoundedJson, readLines, readStart } from '../../../../agent/plugins/kubernetes/json.ts'
+import { parseBoundedJson, readLines } from '../../../../agent/plugins/kubernetes/json.ts'
 import { type Reflector, list, watchOnce } from '../../../../agent/plugins/kubernetes/reflector.ts'
 import type { Clock } from '../../../../runtime/clock.ts'
 import { RollcallError } from '../../../../core/common/error.ts'
@@ -102,7 +102,7 @@ export function kubernetesTarget(): Target {
       const bytes = Buffer.from(input)
       const end = bytes.indexOf('\n')
       const page = end < 0 ? bytes : bytes.subarray(0, end)
-      const text = await readStart(chunksOf(page), 64 * 1024)
+      const text = page.toString()
       // The length of the input selects how names are made. The page's kind selects how objects are read.
       const ways = namings.filter(({ options }) => text.includes(`"${kubernetesKinds[options.resource].listKind}"`))
       const naming = ways[input.length % ways.length] ?? namings[input.length % namings.length] ?? assert.fail()
