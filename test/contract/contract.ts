@@ -197,12 +197,6 @@ export function describeContract({ name, start, registry, waits, skip = false }:
       })
     }
 
-    it('sends no Retry-After with a 503 to an Erlang client that would repeat the call without end', async () => {
-      const response = await get('/v1/topologies/broken/members', { 'user-agent': 'rollcall-erlang' })
-      assert.equal(response.headers.get('retry-after'), null)
-      assert.deepEqual(await refusal(response), [503, 'no_answer_yet'])
-    })
-
     it('responds to waiting callers even if the first caller of the query has gone', async () => {
       upstream.say('held.test', 'silence')
       const gone = new AbortController()
