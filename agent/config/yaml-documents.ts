@@ -98,7 +98,8 @@ function expandAliases(document: Document.Parsed, options: YamlOptions): void {
       if (node.anchor !== undefined) anchors.set(node.anchor, node)
       // An alias leads to this node again, and must not undo a later anchor with the same name.
       delete node.anchor
-      if (key !== 'key') values++
+      // An entry of a map counts at its key, because it may have no value.
+      if (key !== 'value') values++
       if (isScalar(node)) characters += String(node.value).length
       if (values > MAX_VALUES) exceed(undefined, `more than ${MAX_VALUES} values, counted at each alias (*)`)
       if (characters > MAX_CHARACTERS)

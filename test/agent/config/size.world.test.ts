@@ -16,7 +16,7 @@ const REFUSED: Readonly<Record<string, readonly [text: string, reason: RegExp]>>
   'closing brackets': [']'.repeat(4_000_000), /more than 1000000 keys, values/],
   'a syntax error in every two characters': [`a: "${'\\q'.repeat(2_000_000)}"`, /unknown escape/],
   'closing brackets just under the limit of tokens': [']'.repeat(999_000), /unexpected characters/],
-  'commas just under the limit of values': [`a: [${','.repeat(299_000)}]`, /Unexpected ,/],
+  'commas just under the limit of values': [`a: [${','.repeat(299_000)}]`, /unexpected characters/],
   'many keys': [Array.from({ length: 200_000 }, (_, index) => `k${index}: 1\n`).join(''), /topologies/],
   'merge keys': [
     `x-a: &a {${Array.from({ length: 20_000 }, (_, index) => `k${index}`).join()}}\nx-b: [${'{<<: *a},'.repeat(20_000)}]`,
