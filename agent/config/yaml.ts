@@ -100,6 +100,7 @@ function describeSyntaxError({ code, message, pos: [offset] }: YAMLError, text: 
   const what = MESSAGES[code] ?? message
   if (code === 'NON_STRING_KEY') return what
   const [line = ''] = text.slice(text.lastIndexOf('\n', offset - 1) + 1).split('\n', 1)
+  if (visible(line) !== line) return `${what}. There is a no-break space or an invisible character on this line`
   if (NO_SPACE.test(line)) return `${what}. There is no space after the colon`
   const cause = unfilledIn(line.trim()) ?? describePasteError(line.trim(), true)
   return cause === undefined ? what : `${what}. There is ${cause}`

@@ -37,7 +37,7 @@ function readLines(text: string): Entries {
   const { names, refused } = readNodeLines(text)
   const { members } = readEntries(names.map((name) => up(name)))
   if (refused.length === 0) return { members }
-  const more = refused.length > 1 ? ` (and ${refused.length - 1} more lines)` : ''
+  const more = refused.length > 1 ? ` (and ${refused.length - 1} more)` : ''
   return { members, warning: `${excerpt(refused[0])} is not a node name${more}. ${MARKUP_ADVICE}` }
 }
 

@@ -3,6 +3,7 @@
 import { type OptionErrorFields, configMessage, isHidden, isSecret, valueAt } from '../../schema/errors.ts'
 import { RollcallError } from '../../common/error.ts'
 import { hideCredentials, joinMessages, quoteName } from '../../common/excerpt.ts'
+import { NODE_LIST } from './coerce.ts'
 import type { ConfigOrigin } from './interpolation.ts'
 import { describePasteError } from './invisible-characters.ts'
 import { unfilledIn } from './placeholders.ts'
@@ -41,6 +42,8 @@ function likelyCause(raw: unknown, { path, issue }: OptionErrorFields, env: Conf
   if (needsMap && /^[\w.-]+:(?![/:])[!-~]/.test(first)) return 'no space after the colon'
   if (above !== undefined) return `not enough indentation to put it under ${quoteName(above)}`
   if (first !== wrong) return undefined
+  // The variable of a list may have line breaks, and comments in any language.
+  if (issue === undefined && NODE_LIST.test(String(path.at(-1)))) return undefined
   return (
     unfilledIn(first) ??
     describePasteError(first, isSecret(path) || isHidden(first, path)) ??

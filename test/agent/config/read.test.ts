@@ -180,6 +180,8 @@ topologies:
       [text.replaceAll('  ', ' \u00a0')]: /^line 3: .*indentation has a no-break space/,
       [text.replace('- ', '-\u00a0')]: /^line 6: .*indentation has a no-break space/,
       [text.replace(': 20s', ':\u00a020s')]: /^line 4, .*a no-break space/,
+      [text.replace('web:', 'web:\u00a0')]: /^line 3, .*a no-break space/,
+      [text.replace('web:', 'web:\u200b')]: /^line 3, .*an invisible character/,
       [text.replace('web', 'web\u200b')]: /^line 3, .*a key has .*an invisible character/,
       [text.replace('web', '“web”')]: /^line 3, .*a key has .*typographic quotes/,
       [`${text}agent:\n  state: state.json\u00a0# a comment`]: /^line 8, .*a no-break space before #/,

@@ -60,7 +60,7 @@ for (const line of MARKED_LINES) {
 test('markup that may span several lines makes the whole list an error', () => {
   for (const text of [`\`\`\`\n${A}\n\`\`\``, `${A}\n/*\n${OLD}\n*/`, `[\n  "${A}",\n  // "${OLD}"\n]`]) {
     assert.throws(() => parseOutput(text), { code: 'bad_output', message: /code fences.* comment with # or %/ })
-    assert.throws(() => loadNodes('${LIST}', text), { code: 'config', message: /LIST .* markup/ })
+    assert.throws(() => loadNodes('${LIST}', text), { code: 'config', message: /LIST .* markup.* # or %\.$/ })
   }
 })
 
