@@ -84,7 +84,7 @@ for (const { version, bin, missing } of [oldestNode(), ...(isFull ? promisedNode
 
       // Without a step, the runner runs no tests.
       await run(['node', 'scripts/run.js', '--without-tools', 'test/run.ts'], place)
-      assert.deepEqual(installed(), ['esbuild', 'pg'])
+      assert.deepEqual(installed(), ['esbuild', 'modern-tar', 'pg', 'smol-toml'])
       assert.equal(existsSync(join(place.cwd, 'test/node_modules/wrangler')), false)
       for (const file of ['package.json', 'package-lock.json']) {
         const original = new URL(`../../${file}`, import.meta.url)
