@@ -132,21 +132,21 @@ suite('The TLS modes of a PostgreSQL URL', { skip: missingPrograms('postgres', '
     assert.match(other, /tls_wrong_host/)
   })
 
-  test('a client certificate and its key count without their line breaks', async () => {
+  test('a client certificate and its key may share a file with a byte order mark and CRLF', async () => {
     const { key, certificates } = certificateFiles()
     const file = join(directory.path, 'client.pem')
     const pems = await Promise.all([certificates.good, key].map((each) => readFile(each, 'utf8')))
-    await writeFile(file, pems.join('').replaceAll('\n', ' '))
+    await writeFile(file, `\ufeff${pems.join('').replaceAll('\n', '\r\n')}`)
     assert.equal(await transportOf(`${both.url}?sslmode=prefer&sslcert=${file}&sslkey=${file}`), 'tls')
   })
 
-  test('a CA file counts without its line breaks, and one that cannot be used is named', async () => {
+  test('a CA file may have several certificates, and one that cannot be used is named', async () => {
     const { ca, otherCa } = certificateFiles()
     const file = join(directory.path, 'ca file.pem')
     const url = `${both.url}?sslrootcert=${encodeURIComponent(file)}`
     await assert.rejects(connect(url), { code: 'tls_file', message: /Cannot read .*ca file\.pem \(ENOENT\)/ })
     const pems = await Promise.all([otherCa, ca].map((each) => readFile(each, 'utf8')))
-    await writeFile(file, pems.join('').replaceAll('\n', ''))
+    await writeFile(file, pems.join(''))
     assert.deepEqual([await transportOf(url), await transportOf(both.url, file)], ['tls', 'tls'])
     await writeFile(file, pems[1].slice(0, 200))
     await assert.rejects(connect(url), { code: 'tls_file', message: /ca file\.pem contains a damaged/ })
