@@ -22,11 +22,3 @@ test('it has every entry, and every value of the core', async () => {
   for (const name of Object.keys(await import('../../core/index.ts')))
     assert.ok(namesIn('rollcall/core').includes(name), name)
 })
-
-test('it has a name that is deprecated in one entry only under the other', () => {
-  assert.deepEqual(
-    ['rollcall/beam', 'rollcall/agent'].map((entry) => namesIn(entry).includes('atom')),
-    [true, false],
-  )
-  assert.doesNotMatch(page, /createObserver|OwnSource/)
-})

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { describe, it } from 'node:test'
+import { createClient } from '../../../clients/typescript/client.ts'
 import { healthDocumentSchema } from '../../../core/api/documents.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import { up } from '../../../core/model/member.ts'
