@@ -2,7 +2,6 @@
 // Node.js modules are loaded with `getBuiltinModule`, not imported, because `rollcall/functions` must also bundle for hosts that lack them.
 import { RollcallError } from '../../core/common/error.ts'
 import type { HostPort } from '../../core/common/host-port.ts'
-import { decodeUtf8, NOT_UTF8 } from '../utf8.ts'
 import { parseResolvConf, type SystemResolver, systemResolver } from './resolv-conf.ts'
 
 const HEADER_BYTES = 12
@@ -28,8 +27,8 @@ export async function exchange(server: string, packet: Uint8Array, signal: Abort
 
 /** Reads /etc/resolv.conf. Without that file the nameserver is the local machine, see resolv.conf(5). */
 export async function resolvConf(): Promise<SystemResolver> {
-  const text = decodeUtf8(await readResolvConf())
-  if (text === undefined) throw new RollcallError('config', `/etc/resolv.conf ${NOT_UTF8}`)
+  // The system owns this file and reads it as bytes, so a comment in another encoding must not stop the lookups.
+  const text = new TextDecoder().decode(await readResolvConf())
   return systemResolver(parseResolvConf(text))
 }
 
