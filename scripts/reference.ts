@@ -58,11 +58,10 @@ Aliases and merge keys work as in Docker Compose, and top-level keys that start 
 
 ## Size
 
-The [limits of a config](../../SECURITY.md#input-limits) are enough for 50,000 nodes. Each alias counts as the values
-that it expands to. For more nodes, use the \`http\` or \`exec\` source.
+The [limits of a config](../../SECURITY.md#input-limits) are enough for 50,000 nodes. For more nodes, use the \`http\` or \`exec\` source.
 
-Loading a large config briefly takes much memory, in YAML and JSON alike. Allow a heap of 128 MB for 10,000 nodes with two \`meta\` entries each, 384 MB for
-50,000, and 512 MB for a deeply nested file at the limit. If Node aborts with \`JavaScript heap out of memory\`, set \`NODE_OPTIONS=--max-old-space-size=512\`,
+Loading a large config briefly takes much memory, in YAML and JSON alike. Allow a heap of 128 MB for 10,000 nodes with two \`meta\` entries each, and 384 MB
+for 50,000. If Node aborts with \`JavaScript heap out of memory\`, set \`NODE_OPTIONS=--max-old-space-size=512\`,
 and keep the container's memory limit well above that.
 `
 

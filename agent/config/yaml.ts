@@ -1,16 +1,23 @@
 // Reads a YAML or JSON config file. Syntax errors give the position and a likely cause, but never quote the file, which may contain a cookie.
 import { createReadStream } from 'node:fs'
-import { type Document, type ErrorCode, isMap, isScalar, isSeq, LineCounter, visit, type YAMLError } from 'yaml'
+import type { Document, ErrorCode, YAMLError } from 'yaml'
+import { isMap, isNode, isScalar, isSeq, LineCounter, parseDocument, visit } from 'yaml'
 import { configError } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { CODE_FENCE, describePasteError } from '../../core/config/text/invisible-characters.ts'
 import { unfilledIn } from '../../core/config/text/placeholders.ts'
 import { fileAt, recordPositions, type TextPosition } from '../../core/config/text/positions.ts'
 import { unquoted, visible } from '../../core/model/parse-name.ts'
-import { documentsOf, offsetOf, valuesOf, type YamlOptions } from './yaml-documents.ts'
 
 // A list of 50,000 nodes has 2 MB. The parser needs two seconds for 4 MB.
 const MAX_BYTES = 4 * 1024 * 1024
+// Without a limit, a few lines of aliases can expand to more than fits in memory.
+const MAX_ALIASES = 10_000
+// Tags such as !!set give values that JSON does not have.
+const OPTIONS = { merge: true, stringKeys: true, resolveKnownTags: false, prettyErrors: false }
+
+/** Throws the error for invalid YAML. `what` quotes nothing from the text. Without an offset, it is about the file. */
+type Fail = (offset: number | undefined, what: string) => never
 
 /** Reads and parses a file of YAML or JSON. Throws `config` if the file cannot be read, is too large or has a syntax error. */
 export async function readYaml(file: string): Promise<unknown> {
@@ -36,7 +43,9 @@ async function readBytes(file: string): Promise<Buffer> {
 const MESSAGES: Partial<Record<ErrorCode, string>> = {
   BAD_DIRECTIVE: 'unknown directive (%)',
   BAD_DQ_ESCAPE: 'unknown escape (\\). Use single quotes, which have no escapes',
+  MULTIPLE_DOCS: 'a second document (---) starts here. A config must be a single document',
   NON_STRING_KEY: 'a key is not a string. Check for an unfilled template ({{ … }})',
+  RESOURCE_EXHAUSTION: 'the values are nested too deeply',
   TAG_RESOLVE_FAILED: 'unknown tag (!). Put the string in quotes',
   UNEXPECTED_TOKEN: 'unexpected characters. Check the indentation, the brackets and the quotes',
 }
@@ -70,29 +79,32 @@ export function parseYaml(saved: string, file: string): unknown {
     const { line, col: column } = lineCounter.linePos(offset)
     return { line, column }
   }
-  const refuse = (offset: number | undefined, sentence: string): never => {
-    throw configError(fileAt(file, positionAt(offset)), [], sentence)
+  const fail: Fail = (offset, what) => {
+    throw configError(fileAt(file, positionAt(offset)), [], `invalid YAML or JSON: ${what}.`)
   }
-  const options: YamlOptions = {
-    lineCounter,
-    fail: (offset, what) => refuse(offset, `invalid YAML or JSON: ${what}.`),
-    exceed: (offset, limit) => refuse(offset, `the config has ${limit}. See docs/reference/configuration.md#size.`),
-  }
-  const document = onlyDocumentOf(text, options)
-  requireNoPasteError(document, options)
-  const config = valuesOf(document, options)
+  const document = parseDocument(text, { ...OPTIONS, lineCounter })
+  const error = document.errors[0] ?? document.warnings[0]
+  if (error !== undefined) fail(error.pos[0], describeSyntaxError(error, text))
+  requireNoPasteError(document, fail)
+  const config = valuesOf(document, fail)
   recordEntries(document.contents, config, positionAt)
   return normalizeSections(config)
 }
 
-function onlyDocumentOf(text: string, options: YamlOptions): Document.Parsed {
-  const [first, second] = documentsOf(text, options)
-  const document = first as Document.Parsed
-  const error = document.errors[0] ?? document.warnings[0]
-  if (error !== undefined) options.fail(error.pos[0], describeSyntaxError(error, text))
-  if (second !== undefined)
-    options.fail(second.range[0], 'a second document (---) starts here. A config must be a single document')
-  return document
+function valuesOf(document: Document.Parsed, fail: Fail): unknown {
+  try {
+    return document.toJS({ maxAliasCount: MAX_ALIASES })
+  } catch (error) {
+    // The library's message can quote an alias, which may be a cookie that starts with an asterisk.
+    const { message } = error as Error
+    if (message.startsWith('Unresolved alias')) return fail(undefined, 'an alias (*) has no anchor (&) before it')
+    if (message.startsWith('Merge')) return fail(undefined, 'a merge key (<<) needs a map or a list of maps')
+    return fail(undefined, `an anchor (&) is used more than ${MAX_ALIASES} times, also through other aliases (*)`)
+  }
+}
+
+function offsetOf(node: unknown): number | undefined {
+  return isNode(node) ? node.range?.[0] : undefined
 }
 
 function describeSyntaxError({ code, message, pos: [offset] }: YAMLError, text: string): string {
@@ -107,7 +119,7 @@ function describeSyntaxError({ code, message, pos: [offset] }: YAMLError, text: 
 }
 
 /** Refuses valid YAML that does not mean what it looks like. A key can be any name, so the schema would not notice. */
-function requireNoPasteError(document: Document.Parsed, { fail }: YamlOptions): void {
+function requireNoPasteError(document: Document.Parsed, fail: Fail): void {
   visit(document, {
     Scalar(role, node) {
       if (node.type !== 'PLAIN') return

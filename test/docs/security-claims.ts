@@ -323,22 +323,10 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   'Config file': [
     { text: '4 MiB', name: 'MAX_BYTES', file: 'agent/config/yaml.ts', test: 'test/agent/config/read.test.ts' },
     {
-      text: '300,000 values',
-      name: 'MAX_VALUES',
-      file: 'agent/config/yaml-documents.ts',
+      text: '10,000 uses of an anchor',
+      name: 'MAX_ALIASES',
+      file: 'agent/config/yaml.ts',
       test: 'test/agent/config/read.test.ts',
-    },
-    {
-      text: '1,000,000 YAML tokens',
-      name: 'MAX_TOKENS',
-      file: 'agent/config/yaml-documents.ts',
-      test: 'test/agent/config/read.test.ts',
-    },
-    {
-      text: '100 levels',
-      name: 'MAX_DEPTH',
-      file: 'agent/config/yaml-documents.ts',
-      test: 'test/agent/config/yaml.test.ts',
     },
   ],
 }

@@ -1,5 +1,5 @@
 // Reads the YAML files of a project, whose shape is unknown.
-import { documentsOf, valuesOf } from '../../../agent/config/yaml-documents.ts'
+import { type Document, parseAllDocuments } from 'yaml'
 import { type Fields, fieldsOf } from '../../../core/sources/kubernetes.ts'
 import type { ProjectFile, ProjectFiles } from './project-files.ts'
 
@@ -25,30 +25,21 @@ export function templatedDocumentsIn(manifest: ProjectFile, files: ProjectFiles)
 /** The documents of a file, in which each scalar is a string. One that cannot be read is recorded as skipped. */
 export function documentsIn({ file, text }: ProjectFile, files: ProjectFiles, plain = text): YamlDocument[] {
   const invalid = plain === text ? 'it is not valid YAML' : 'it is a template that init cannot read'
-  const skip = (reason: string): never => {
-    files.skip(file, reason)
-    throw new SyntaxError(reason)
-  }
-  const options = {
-    fail: () => skip(invalid),
-    exceed: (_offset: unknown, limit: string) => skip(`it has ${limit}`),
-  }
-  const documents: YamlDocument[] = []
-  unlessSkipped(() => {
-    // With the failsafe schema, a label such as 1.10 stays a string.
-    for (const document of documentsOf(plain, { ...options, schema: 'failsafe' })) {
-      if (document.errors.length > 0) files.skip(file, invalid)
-      else unlessSkipped(() => documents.push({ file, content: valuesOf(document, options) }))
-    }
+  // With the failsafe schema, a label such as 1.10 stays a string.
+  return parseAllDocuments(plain, { schema: 'failsafe', merge: true, stringKeys: true }).flatMap((document) => {
+    const content = document.errors.length === 0 ? contentOf(document) : undefined
+    if (content !== undefined) return { file, content }
+    files.skip(file, invalid)
+    return []
   })
-  return documents
 }
 
-function unlessSkipped(read: () => unknown): void {
+/** Undefined if an alias has no anchor, or expands too often. */
+function contentOf(document: Document): unknown {
   try {
-    read()
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error
+    return document.toJS({ maxAliasCount: 10_000 })
+  } catch {
+    return undefined
   }
 }
 

@@ -77,8 +77,7 @@ describe('a config file', () => {
       'a: !b!hunter2 c': /^line 1, column 4: .*unknown tag.*quotes/,
       'a: "\\Uhunter2"': /^line 1, column 5: .*unknown escape.*single quotes/,
       '%hunter2\n---\na: b': /^line 1, column 1: .*unknown directive/,
-      'a: *hunter2': /^line 1, column 4: .*alias .*no anchor/,
-      'a: &a [*a]': /^line 1, column 8: .*alias .*no anchor/,
+      'a: *hunter2': /alias .*no anchor/,
       '[a]: hunter2': /^line 1, column 1: .*key is not a string.*template/,
       'a: {{ .Values.hunter2 }}': /^line 1, column 5: .*key is not a string.*template/,
       'a:\n  hunter2:5\n  b: 1': /^line 2, column 3: .*Implicit keys.*no space after the colon/,
@@ -142,13 +141,11 @@ topologies:
       'a: 1\n"a": 2': /line 2, column 1: .*Map keys must be unique/,
       '1: a\n"1": b': /line 2, column 1: .*Map keys must be unique/,
       'a: 1\n<<: 5': /merge key \(<<\) needs a map/,
-      [`a0: &a0 [1, 1]\n${more.join('\n')}`]: /more than 300000 values, counted at each alias/,
+      [`a0: &a0 [1, 1]\n${more.join('\n')}`]: /anchor .* more than 10000 times/,
+      [`a: &a 1\nb: [${'*a,'.repeat(10_001)}]`]: /anchor .* more than 10000 times/,
+      'topologies: &a { web: *a }': /a value that contains itself/,
     }
     for (const [text, expected] of Object.entries(cases)) assert.match(await errorOf(text), expected)
-  })
-
-  it('with more than a million tokens is rejected', async () => {
-    assert.match(await errorOf(`a: 1${'\n'.repeat(1_000_000)}b: 2`), /more than 1000000 keys, values/)
   })
 
   it('means the same with a byte order mark, any line endings and trailing blank lines', async () => {

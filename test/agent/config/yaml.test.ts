@@ -29,15 +29,9 @@ describe('a config in another language', () => {
   })
 })
 
-describe('a small file that expands too much', () => {
-  it('is rejected at the level that is too deep', () => {
-    for (const level of ['[', '{', '- ', '? '])
-      assert.throws(() => read(level.repeat(200)), /line 1, .* more than 100 levels/)
-  })
-
-  it('is rejected if aliases make its strings too long', () => {
-    const text = `x-long: &long ${'a'.repeat(100_000)}\nx-all: [${'*long, '.repeat(400)}]`
-    assert.throws(() => read(text), /more than 33554432 characters/)
+describe('a config that is nested deeper than the stack allows', () => {
+  it('is rejected with its line', () => {
+    for (const level of ['[', '- ']) assert.throws(() => read(level.repeat(20_000)), /line 1, .* nested too deeply/)
   })
 })
 
@@ -45,11 +39,6 @@ describe('an alias', () => {
   it('means the last anchor with its name', () => {
     const text = 'a: &outer [&x 1]\nb: &x 2\nc: *outer\nd: *x'
     assert.deepEqual(parseYaml(text, file), { a: [1], b: 2, c: [1], d: 2 })
-  })
-
-  it('cannot nest values deeper than the text could', () => {
-    const levels = Array.from({ length: 110 }, (_, index) => `a${index + 1}: &a${index + 1} { a: *a${index} }`)
-    assert.throws(() => parseYaml(`a0: &a0 1\n${levels.join('\n')}`, file), /more than 100 levels/)
   })
 })
 
