@@ -9,11 +9,12 @@
 // three interfaces: what all distributions have, what only the agent of a single node has, and what only a program's
 // own controller has.
 import type { HostPort } from '../../core/common/host-port.ts'
-import type { RollcallError, ErrorInfo } from '../../core/common/error.ts'
+import type { ErrorInfo } from '../../core/common/error.ts'
 import type { DisconnectReason } from '../../core/plan/types.ts'
 import type { NameRule } from '../../core/model/allowlist.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { BootResult, PlannedMembers, UnexpectedNodes } from '../state/inputs.ts'
+import type { PlannedMembers, UnexpectedNodes } from '../state/inputs.ts'
+import type { BootRules, PairProbe } from './driver.ts'
 import type { PeerLinks } from './erlang/peer-links.ts'
 
 /**
@@ -98,53 +99,4 @@ export interface ControllerDistribution extends BaseDistribution {
 export interface LinkChange {
   node: NodeName
   up: boolean
-}
-
-/** A node's unreachability report, which it sends to the peers that it cannot connect to. */
-export interface UnreachableReport {
-  readonly node: NodeName
-  /** The members that it cannot connect to. */
-  readonly apart: readonly NodeName[]
-  /** Whether it stays out of the cluster because of them. */
-  readonly isOut: boolean
-}
-
-/**
- * Lets a node investigate a peer that it cannot connect to, without a connection that other nodes notice. agent/run/pair-partition.ts explains
- * the protocol.
- */
-export interface PairProbe {
-  /**
-   * Sends this node's report to the agents of `peers`, and stores it as the reply to their reports. `witnesses` are the nodes that relay it over
-   * their own connections. Resolves with the peers' reports. A peer sends none if no relay is connected to it, if it is out, or if it has no agent.
-   */
-  exchange(
-    own: UnreachableReport,
-    options: { peers: readonly NodeName[]; witnesses: readonly NodeName[]; signal: AbortSignal },
-  ): Promise<UnreachableReport[]>
-  /** Sets the listener for the reports that peers send. */
-  listen(listener: (report: UnreachableReport) => void): void
-  /** Probes whether this node can connect to a peer. */
-  canMeet(peer: NodeName, signal: AbortSignal): Promise<boolean>
-  /** Why the last `canMeet` for a peer failed, and what to check. */
-  causeOf?(peer: NodeName): string | undefined
-}
-
-/** Which booting nodes a controller joins, and what it reports about them. */
-export interface BootRules {
-  /** How long a caller may be unlisted before it is reported. */
-  readonly graceMs: number
-  /** Whether `refusal` is reliable before the sources have responded. */
-  canDecide(node: NodeName): boolean
-  /** Why a caller must not be joined. Undefined if it may be. */
-  refusal(node: NodeName): RollcallError | undefined
-  /** Whether the topology's `hosts` allow the controller to dial a caller at this address. */
-  mayDial(node: NodeName, host: string): boolean
-  /** Called before the controller connects to a caller. */
-  onAdmitted(node: NodeName): void
-  onResult(result: BootResult): void
-  /** Called for a connection that fails before it has proven the cookie. */
-  readonly onStranger: (error: unknown, address: string | undefined) => void
-  /** Called when a caller has been in the cluster for `graceMs`, and no source has listed it. */
-  onUnlisted(node: NodeName): void
 }

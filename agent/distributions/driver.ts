@@ -1,10 +1,11 @@
 // A driver is how the agent's loop lists, opens and closes connections. The loop decides; the driver acts. There are
 // two kinds, and neither has an optional method. ../controller/ implements `ClusterDriver`. Everything else is a public
 // `Distribution`, which adapter.ts turns into a driver.
+import type { RollcallError } from '../../core/common/error.ts'
 import type { HostPort } from '../../core/common/host-port.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { BootRules, Distribution, PairProbe } from './distribution.ts'
-import type { ConnectionReport, LeaveCause, PlannedMembers } from '../state/inputs.ts'
+import type { Distribution } from './distribution.ts'
+import type { BootResult, ConnectionReport, LeaveCause, PlannedMembers } from '../state/inputs.ts'
 
 /** Controls the connections of one node, or of a whole cluster. */
 export type Driver = NodeDriver | ClusterDriver
@@ -75,4 +76,53 @@ export interface ClusterDriver extends BaseDriver {
   configure(settings: ControllerSettings): void
   /** Joins the nodes that call while they boot, until `close`. */
   answerBootCalls(rules: BootRules): Promise<void>
+}
+
+/** A node's unreachability report, which it sends to the peers that it cannot connect to. */
+export interface UnreachableReport {
+  readonly node: NodeName
+  /** The members that it cannot connect to. */
+  readonly apart: readonly NodeName[]
+  /** Whether it stays out of the cluster because of them. */
+  readonly isOut: boolean
+}
+
+/**
+ * Lets a node investigate a peer that it cannot connect to, without a connection that other nodes notice. agent/run/pair-partition.ts explains
+ * the protocol.
+ */
+export interface PairProbe {
+  /**
+   * Sends this node's report to the agents of `peers`, and stores it as the reply to their reports. `witnesses` are the nodes that relay it over
+   * their own connections. Resolves with the peers' reports. A peer sends none if no relay is connected to it, if it is out, or if it has no agent.
+   */
+  exchange(
+    own: UnreachableReport,
+    options: { peers: readonly NodeName[]; witnesses: readonly NodeName[]; signal: AbortSignal },
+  ): Promise<UnreachableReport[]>
+  /** Sets the listener for the reports that peers send. */
+  listen(listener: (report: UnreachableReport) => void): void
+  /** Probes whether this node can connect to a peer. */
+  canMeet(peer: NodeName, signal: AbortSignal): Promise<boolean>
+  /** Why the last `canMeet` for a peer failed, and what to check. */
+  causeOf?(peer: NodeName): string | undefined
+}
+
+/** Which booting nodes a controller joins, and what it reports about them. */
+export interface BootRules {
+  /** How long a caller may be unlisted before it is reported. */
+  readonly graceMs: number
+  /** Whether `refusal` is reliable before the sources have responded. */
+  canDecide(node: NodeName): boolean
+  /** Why a caller must not be joined. Undefined if it may be. */
+  refusal(node: NodeName): RollcallError | undefined
+  /** Whether the topology's `hosts` allow the controller to dial a caller at this address. */
+  mayDial(node: NodeName, host: string): boolean
+  /** Called before the controller connects to a caller. */
+  onAdmitted(node: NodeName): void
+  onResult(result: BootResult): void
+  /** Called for a connection that fails before it has proven the cookie. */
+  readonly onStranger: (error: unknown, address: string | undefined) => void
+  /** Called when a caller has been in the cluster for `graceMs`, and no source has listed it. */
+  onUnlisted(node: NodeName): void
 }

@@ -25,7 +25,7 @@ import { backoffMs } from '../../core/common/backoff.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import type { FailedDial } from '../state/facts.ts'
 import type { PairVerdict } from '../state/inputs.ts'
-import type { UnreachableReport, PairProbe } from '../distributions/distribution.ts'
+import type { UnreachableReport, PairProbe } from '../distributions/driver.ts'
 import type { AgentEvent } from '../state/event-types.ts'
 
 /** What {@link createPairPartition} needs from the agent. */

@@ -15,7 +15,7 @@ import { notAllowed } from '../../../beam/handshake.ts'
 import { isLongName } from '../../../beam/name-kind.ts'
 import { createNode } from '../../../beam/node.ts'
 import { openTcp } from '../../../beam/open-socket.ts'
-import { askCreation } from './creation.ts'
+import { askCreation } from '../../../beam/creation.ts'
 import { type Identity, withRingPrefix } from './identity.ts'
 
 /** The two nodes that dial the peer, and the epmd port. */

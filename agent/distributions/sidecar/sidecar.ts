@@ -28,7 +28,7 @@ import { createPairProbe } from './pair-probe.ts'
 import { requireOpenPort } from './port-probe.ts'
 import { createDialCheck } from './dial-check.ts'
 import { createSyncCheck } from './sync-check.ts'
-import { askCreation } from '../erlang/creation.ts'
+import { askCreation } from '../../../beam/creation.ts'
 import { createCheckedNotices } from '../erlang/restarts.ts'
 import { leaveGlobal, refuseIfHasAgent, refuseIfStopping, refuseUnsafe } from '../erlang/leave-mesh.ts'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { createPairPartition } from '../../../agent/run/pair-partition.ts'
-import type { UnreachableReport } from '../../../agent/distributions/distribution.ts'
+import type { UnreachableReport } from '../../../agent/distributions/driver.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 
 const DEAD = 'dead@h'

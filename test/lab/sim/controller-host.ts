@@ -1,7 +1,7 @@
 import type { BootCallOptions } from '../../../beam/boot-listener.ts'
 import { type Cookies, createCookies } from '../../../agent/controller/cookies.ts'
 import type { NodeRecord } from '../../../agent/controller/node-record.ts'
-import type { BootRules } from '../../../agent/distributions/distribution.ts'
+import type { BootRules } from '../../../agent/distributions/driver.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { SETUP_MS } from './beam.ts'

@@ -1,5 +1,5 @@
 import type { ControllerSeams } from '../../../agent/controller/controller.ts'
-import type { BootRules, PairProbe } from '../../../agent/distributions/distribution.ts'
+import type { BootRules, PairProbe } from '../../../agent/distributions/driver.ts'
 import type { PlannedMembers } from '../../../agent/state/inputs.ts'
 import type { Config } from '../../../core/config/config.ts'
 import type { DisconnectReason } from '../../../core/plan/types.ts'

@@ -1,4 +1,4 @@
-import type { UnreachableReport, PairProbe } from '../../../agent/distributions/distribution.ts'
+import type { UnreachableReport, PairProbe } from '../../../agent/distributions/driver.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Beam } from './beam.ts'
 import type { VirtualTime } from './virtual-time.ts'

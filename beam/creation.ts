@@ -1,8 +1,8 @@
 // Asks a node for its creation, the number that differs at each of its starts. The handshake ends before the cookie, so
 // the node emits no `nodeup`, and logs nothing unless its allow list refuses the caller.
-import { basenameOf, hostOf, type NodeName } from '../../../core/model/node-name.ts'
-import { type DialOptions, identifyAt } from '../../../beam/dial.ts'
-import { lookUpPort } from '../../../beam/epmd/client.ts'
+import { basenameOf, hostOf, type NodeName } from '../core/model/node-name.ts'
+import { type DialOptions, identifyAt } from './dial.ts'
+import { lookUpPort } from './epmd/client.ts'
 
 /** Who asks, and how it reaches the node. */
 export type CreationOptions = Pick<DialOptions, 'self' | 'host' | 'port' | 'epmd' | 'tls' | 'signal'>
