@@ -17,7 +17,15 @@ import type { LocalNode } from './channel.ts'
 import { STEP_TIMEOUT_MS } from './socket.ts'
 import { adoptTickTime } from './tick-time.ts'
 import type { TlsFiles } from './tls.ts'
-import { reasonFor, withReason } from './nodedown-reason.ts'
+import { reasonFor } from './nodedown-reason.ts'
+
+/** A connection has come up or ended. */
+export interface ConnectionChange {
+  readonly node: NodeName
+  readonly up: boolean
+  /** Why it has ended, as OTP's `nodedown_reason`, such as `connection_closed`. Absent if it has come up. */
+  readonly reason?: string
+}
 
 /** How a member connects to its peers, and which peers it accepts. */
 export interface LinksOptions extends Pick<ConnectionOptions, 'tickTimeMs' | 'maxFrameBytes'> {
@@ -40,7 +48,7 @@ export interface LinksOptions extends Pick<ConnectionOptions, 'tickTimeMs' | 'ma
    */
   readonly stepTimeoutMs?: number | undefined
   /** Called when a connection to a peer comes up or ends. */
-  readonly onChange: (change: { node: NodeName; up: boolean }) => void
+  readonly onChange: (change: ConnectionChange) => void
 }
 
 /** How to connect to one peer. */
@@ -108,7 +116,7 @@ export function createLinks(options: LinksOptions): Links {
     if (before !== undefined) {
       log.info({ node: peer }, 'connection replaced: the peer has restarted or is running twice')
       before.close()
-      onChange(withReason({ node: peer, up: false }, 'wait_pending'))
+      onChange({ node: peer, up: false, reason: 'wait_pending' })
     }
     onChange({ node: peer, up: true })
     // A JavaScript peer cannot report its tick time. It replies to each tick, so any tick time works for it.
@@ -119,7 +127,7 @@ export function createLinks(options: LinksOptions): Links {
       log.debug({ node: peer, ...describeError(error) }, 'connection ended')
       if (up.get(peer) !== connection) return
       up.delete(peer)
-      onChange(withReason({ node: peer, up: false }, reasonFor(error)))
+      onChange({ node: peer, up: false, reason: reasonFor(error) })
     })
     dials.get(peer)?.arrive(connection)
     return connection

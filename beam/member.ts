@@ -17,8 +17,8 @@ import { atom, isAtom, type Pid, type Term, tuple } from './etf/term.ts'
 import type { ExposedFunction, Modules } from './rpc-server.ts'
 import { callServer, type Handler, monitor, sendTo, serve, type Target } from './gen.ts'
 import { flagsOf } from './handshake-message.ts'
-import type { DialOptions } from './dial.ts'
-import { createLinks, type LinkOptions, type Links } from './links.ts'
+import { askCreation } from './creation.ts'
+import { type ConnectionChange, createLinks, type LinkOptions, type Links } from './links.ts'
 import { createNode } from './node.ts'
 import { type Channel, type LocalNode, type Mailbox } from './channel.ts'
 import { type EpmdRegistration, register } from './epmd/registration.ts'
@@ -93,6 +93,8 @@ export interface MemberNode {
   readonly name: NodeName
   /** The distribution port. */
   readonly port: number
+  /** The number that differs at each start of a node, as `erlang:system_info(creation)`. */
+  readonly creation: number
   /** Whether this process currently serves the epmd of this machine. */
   readonly servesEpmd: boolean
   /** The nodes that this node is connected to. */
@@ -107,6 +109,8 @@ export interface MemberNode {
   stay(): void
   /** Whether a node replies, as `net_adm:ping/1`. */
   ping(node: NodeName, options?: CallOptions): Promise<boolean>
+  /** Asks a node for its creation, without connecting. Undefined if it is down, refuses, or is connected already. */
+  creationOf(node: NodeName, options?: Pick<LinkOptions, 'address'>): Promise<number | undefined>
   /** Sends a message. Resolves when the message is sent; it may still get lost. */
   send(target: Target, message: Term): Promise<void>
   /** `gen_server:call`, with a timeout of 5 s. Rejects with `call_failed`, `rpc_timeout`, or the reason why there is no connection. */
@@ -133,23 +137,13 @@ export interface MemberNode {
    */
   monitor(target: Target, listener: (reason: Term) => void): () => void
   /** Calls `listener` when a connection comes up or ends. Returns a function that removes the listener. */
-  onLink(listener: (change: { node: NodeName; up: boolean }) => void): () => void
+  onLink(listener: (change: ConnectionChange) => void): () => void
   /** Unregisters the node from epmd, ends all connections and stops listening. */
   stop(): Promise<void>
 }
 
 /** The {@link MemberNode} that `startMember` returns. */
 export type StartedMember = MemberNode
-
-/** How a member reaches its peers, until `signal` says that it has stopped. */
-export type MemberTransport = Pick<DialOptions, 'self' | 'port' | 'epmd' | 'tls' | 'signal'>
-
-const transports = new WeakMap<MemberNode, MemberTransport>()
-
-/** For the member's agent, and not part of the public API. Undefined for a custom node. */
-export function transportOf(node: MemberNode): MemberTransport | undefined {
-  return transports.get(node)
-}
 
 const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }
 
@@ -170,7 +164,7 @@ export async function startMember(options: MemberOptions): Promise<MemberNode> {
   const clock = guardClock(options.clock)
   const ending = new AbortController()
   const self = createNode(name, { hidden })
-  const listeners = new Set<(change: { node: NodeName; up: boolean }) => void>()
+  const listeners = new Set<(change: ConnectionChange) => void>()
   const env = options.env ?? process.env
   const epmdPort = options.epmd?.port ?? epmdPortIn(env)
   const links = createLinks({
@@ -242,9 +236,10 @@ export async function startMember(options: MemberOptions): Promise<MemberNode> {
   }
 
   let stopped: Promise<void> | undefined
-  const member: MemberNode = {
+  return {
     name,
     port,
+    creation: self.creation,
     get servesEpmd() {
       return registration?.serving ?? false
     },
@@ -268,6 +263,15 @@ export async function startMember(options: MemberOptions): Promise<MemberNode> {
         return false
       }
     },
+    creationOf: (node, given) =>
+      askCreation(node, {
+        self,
+        port: options.port,
+        epmd: { port: epmdPort },
+        tls: options.tls,
+        signal: ending.signal,
+        ...given?.address,
+      }),
     send,
     call: (target, request, given) =>
       withChannel(target.node, given?.signal, (channel) => callServer(channel, target, request, given)),
@@ -312,14 +316,6 @@ export async function startMember(options: MemberOptions): Promise<MemberNode> {
     },
     stop: () => (stopped ??= close()),
   }
-  transports.set(member, {
-    self,
-    port: options.port,
-    epmd: { port: epmdPort },
-    tls: options.tls,
-    signal: ending.signal,
-  })
-  return member
 }
 
 function connectedTo(kind: Term | undefined, nodes: readonly NodeName[]): Term {

@@ -3,13 +3,11 @@ import type { BeamConfig } from '../../core/config/config.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { createStream } from '../../runtime/stream.ts'
-import { type MemberNode, startMember, transportOf } from '../../beam/member.ts'
+import { type MemberNode, startMember } from '../../beam/member.ts'
 import { atom, tuple } from '../../beam/etf/term.ts'
-import { reasonOfChange } from '../../beam/nodedown-reason.ts'
 import { describeError } from '../../core/common/error.ts'
 import { withCookieOrigin } from '../config/cookie-origin.ts'
 import type { Distribution, LinkChange, NodeDistribution } from './distribution.ts'
-import { askCreation } from '../../beam/creation.ts'
 import { createDropLog, DROP_LOG, type WithDropLog } from './erlang/drop-log.ts'
 import { AGENT_PROCESS, type Intent, readNotice } from './erlang/leave-notices.ts'
 import { namesOf, notConnectedError, type PeerLinks } from './erlang/peer-links.ts'
@@ -45,11 +43,7 @@ export async function openMemberDistribution(
  * await agent.start()
  */
 export function distributionOf(node: MemberNode): Distribution {
-  const transport = transportOf(node)
-  const leaveNotices = createCheckedNotices(
-    Date.now,
-    async (peer, address) => transport && (await askCreation(peer, { ...transport, ...address })),
-  )
+  const leaveNotices = createCheckedNotices(Date.now, (peer, address) => node.creationOf(peer, { address }))
   const drops = createDropLog()
   const internal: WithDropLog = { [DROP_LOG]: drops }
   let intent: Intent = 'stays'
@@ -118,7 +112,7 @@ export function distributionOf(node: MemberNode): Distribution {
     },
     farewells: leaveNotices.ages,
     notePlan: leaveNotices.check,
-    life: () => transport?.self.creation,
+    life: () => node.creation,
     linksOf: (peers, options) => Promise.all(peers.map((peer) => linksOf(peer, options))),
 
     async *changes(signal) {
@@ -126,8 +120,7 @@ export function distributionOf(node: MemberNode): Distribution {
       const { wake, read } = createStream(() => queue.shift(), signal)
       const unregister = startAgentProcess()
       const off = node.onLink((change) => {
-        const reason = reasonOfChange(change)
-        if (reason !== undefined) drops.noteDown(change.node, reason)
+        if (change.reason !== undefined) drops.noteDown(change.node, change.reason)
         if (change.up) {
           drops.noteUp(change.node)
           announce([change.node])

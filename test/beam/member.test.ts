@@ -253,6 +253,22 @@ test('ten members that dial each other at once become one mesh with one connecti
   assert.deepEqual(new Set(nodes.map((node) => node.nodes().length)), new Set([9]))
 })
 
+test('onLink says why a connection has ended', async (t) => {
+  const [a, b] = await two(t)
+  await a.connect(b.name)
+  const changed = new Promise((resolve) => a.onLink(resolve))
+  a.disconnect(b.name)
+  assert.deepEqual(await soon('the change', changed), { node: b.name, up: false, reason: 'disconnect' })
+})
+
+test('a member learns the creation of a peer without connecting to it', async (t) => {
+  const [a, b] = await two(t)
+  assert.equal(await a.creationOf(b.name), b.creation)
+  assert.deepEqual([a.nodes(), b.nodes()], [[], []])
+  await b.stop()
+  assert.equal(await a.creationOf(b.name), undefined)
+})
+
 test('a restarted member replaces the old connection under its name', async (t) => {
   const start = cluster(t)
   const [a, b] = [await start('a@127.0.0.1'), await start('b@127.0.0.2')]
