@@ -177,7 +177,7 @@ export function assembleAgent(config: Config, seams: HostSeams): AssembledAgent 
 
   /** Only an agent that was started takes its node out. A single round, as from cron, leaves the cluster as it is. */
   async function leaveOnExit({ driver }: AgentResources): Promise<void> {
-    if (driver.kind === 'node' && (loop.config().agent.leaveOnExit || driver.stopsWithAgent))
+    if (driver.kind === 'node' && (loop.config().agent.leaveOnExit || driver.isNode))
       await leaveCluster(driver).catch(() => undefined) // the `leave_failed` event reports it
   }
 

@@ -1,5 +1,5 @@
 // Opens the resources of an agent, runs its rounds, and closes them again. agent.ts adds what only a daemon has.
-import { type Config, controllerOf, nameRuleOf } from '../core/config/config.ts'
+import { type Config, controllerOf, isController, nameRuleOf } from '../core/config/config.ts'
 import { RollcallError } from '../core/common/error.ts'
 import type { NodeName } from '../core/model/node-name.ts'
 import { plan } from '../core/plan/plan.ts'
@@ -7,7 +7,7 @@ import type { Clock } from '../runtime/clock.ts'
 import { guardClock, guardLog } from '../runtime/guards.ts'
 import type { Log } from '../runtime/log.ts'
 import { requireModernRuntime } from '../runtime/require-runtime.ts'
-import { roleFor } from './distributions/adapter.ts'
+import { driverOf } from './distributions/adapter.ts'
 import { DISCOVER_TIMEOUT_MS, discover, type Discovery } from './run/discover.ts'
 import { createEvents, type Events } from './run/events.ts'
 import { createLog } from './run/log.ts'
@@ -17,7 +17,7 @@ import { createRunner, type Runner } from './run/runner.ts'
 import { createSurvey, type Survey } from './run/survey.ts'
 import { watchConnections } from './run/watch.ts'
 import type { HostSeams } from './seams.ts'
-import type { Role } from './state/role.ts'
+import { type Role, roleOf } from './state/role.ts'
 import type { AgentState } from './state/state.ts'
 import type { StatusView } from './status/view.ts'
 
@@ -51,8 +51,9 @@ export function assembleLoop(initial: Config, seams: HostSeams): AgentLoop {
   requireModernRuntime('rollcall/agent')
   let config = initial
   const clock = guardClock(seams.clock)
-  const role = roleFor(config, seams)
-  const names = seams.distribution?.names ?? nameRuleOf(config)
+  const given = seams.driver ?? (seams.distribution && driverOf(seams.distribution))
+  const role = roleOf(given === undefined ? isController(config) : given.kind === 'cluster')
+  const names = (given?.kind === 'node' ? given.names : undefined) ?? nameRuleOf(config)
   const shutdown = new AbortController()
   const { signal } = shutdown
   const log = guardLog(seams.log ?? createLog(config.log.level))
@@ -76,7 +77,9 @@ export function assembleLoop(initial: Config, seams: HostSeams): AgentLoop {
     bootCalls: () => (controllerOf(config)?.boot === undefined ? undefined : state.boot.stats),
     hasListed: () => hadListed || (resources?.sources.some((source) => source.hasListed()) ?? false),
     isConfigChanged: (digest) => seams.configFile?.differsFrom(digest) ?? false,
-    confirm: async (node) => await resources?.driver.confirm(node),
+    async confirm(node) {
+      if (resources?.driver.kind === 'cluster') await resources.driver.confirm(node)
+    },
     get survey() {
       if (survey !== undefined) return survey
       throw new RollcallError('no_plan_yet', 'The agent has just started and has no plan yet.')
@@ -91,7 +94,7 @@ export function assembleLoop(initial: Config, seams: HostSeams): AgentLoop {
 
   async function openAndRunLoop(): Promise<AgentResources> {
     const reloading = { canReload: seams.configFile !== undefined, currentConfig: () => config }
-    resources = await openResources(config, seams, { ...reloading, role, state, snapshot, clock, signal, events })
+    resources = await openResources(config, seams, { ...reloading, given, state, snapshot, clock, signal, events })
     const topologies = () => fullMeshes(config.topologies)
     const groupOf = resources.groupOf && ((node: NodeName) => resources?.groupOf?.(node) ?? '')
     survey = createSurvey({ ...resources, groupOf, topologies, clock, signal, snapshot })

@@ -193,7 +193,6 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
   return {
     kind: 'cluster',
     self,
-    canSurvey: true,
     confirm: connected.confirm,
     disconnect: (node, options) => removeNode(table, node, options.signal),
     remove: removals.remove,

@@ -1,45 +1,66 @@
 // A driver is how the agent's loop lists, opens and closes connections. The loop decides; the driver acts. There are
-// two kinds, and neither has an optional method. ../controller/ implements `ClusterDriver`. Everything else is a public
-// `Distribution`, which adapter.ts turns into a driver.
+// two kinds. ../controller/ implements `ClusterDriver`, and these implement `NodeDriver`:
+//
+// - sidecar/ controls one BEAM node over a hidden connection.
+// - member.ts is a JavaScript node in the agent's own process.
+// - adapter.ts wraps a `Distribution`: a program's own, or exec.ts, which runs the user's programs.
+//
+// run/open-driver.ts picks one from the config, and erlang/ has what the Erlang ones share.
 import type { RollcallError } from '../../core/common/error.ts'
-import type { HostPort } from '../../core/common/host-port.ts'
+import type { NameRule } from '../../core/model/allowlist.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { Distribution } from './distribution.ts'
 import type { BootResult, ConnectionReport, LeaveCause, PlannedMembers } from '../state/inputs.ts'
+import type { Distribution, LinkChange } from './distribution.ts'
+import type { PeerLinks } from './erlang/peer-links.ts'
 
 /** Controls the connections of one node, or of a whole cluster. */
 export type Driver = NodeDriver | ClusterDriver
 
-/** What both kinds have. `linksOf` rejects with `survey_unsupported` unless `canSurvey` is set. */
-interface BaseDriver extends Required<Pick<Distribution, 'self' | 'connect' | 'disconnect' | 'linksOf' | 'close'>> {
-  readonly canSurvey: boolean
+/**
+ * Asks each of these nodes for its connections, and returns the results in the same order. The driver's own node may be
+ * among them. It uses existing connections only, and opens none.
+ */
+export type LinksOf = (
+  nodes: readonly NodeName[],
+  options: { timeoutMs: number; signal: AbortSignal },
+) => Promise<PeerLinks[]>
+
+/** What both kinds have. */
+interface BaseDriver extends Pick<Distribution, 'self' | 'connect' | 'disconnect' | 'close'> {
+  /** Undefined if the driver sees only the connections of its own node. */
+  readonly linksOf: LinksOf | undefined
   /** Only the loop may call it: each drop is reported once. */
   report(): Promise<ConnectionReport>
   /** Yields whenever `report` may have changed, until `signal` aborts. */
   readonly changes: (signal: AbortSignal) => AsyncIterable<unknown>
   /** Called after each plan. */
   track(members: PlannedMembers): void
-  /** Checks that a node of the last report is still connected. Rejects with the cause if it is not. */
-  confirm(node: NodeName): Promise<void>
 }
 
-/** The driver of a sidecar, a JavaScript node or `exec`. */
-export interface NodeDriver extends BaseDriver {
+/** The driver of one node. */
+export interface NodeDriver extends BaseDriver, Pick<Distribution, 'address' | 'isNode' | 'list'> {
   readonly kind: 'node'
-  /** Whether the node stops with the agent, which therefore leaves the cluster first. */
-  readonly stopsWithAgent: boolean
+  /** The node names that it supports. The plan skips all others. @default those of the distribution in the config */
+  readonly names?: NameRule
   /** Undefined if the node cannot probe its peers. */
   readonly pairs: PairProbe | undefined
-  /** Where peers dial this node, if they cannot find that out from its name. */
-  address(): HostPort | undefined
-  /** Differs at each start of the node. Undefined if that is not known. */
+  readonly changes: (signal: AbortSignal) => AsyncIterable<LinkChange>
+  /** Differs at each start of the node. Undefined if that is not known, as before the first `list` or `report`. */
   incarnation(): number | undefined
-  /** As `incarnation`, after reaching the node. Rejects if it is down. */
-  askIncarnation(): Promise<number | undefined>
   /** Takes the node out of the cluster. `members` are the connected nodes that belong to it. */
   leave(members: readonly NodeName[], cause: LeaveCause): Promise<void>
   /** Lets peers connect to the node again after `leave`. Never rejects. */
   stay(): Promise<void>
+}
+
+/** The fields of a report that only a controller fills in, as the driver of one node reports them. */
+export const NO_CLUSTER_FINDINGS: Omit<ConnectionReport, 'connected' | 'leaveNotices'> = {
+  stale: undefined,
+  awake: new Set(),
+  silent: new Map(),
+  ended: new Set(),
+  unlisted: [],
+  hidden: [],
 }
 
 /** What a member has found at an address. */
@@ -64,6 +85,8 @@ export interface ControllerSettings {
 /** The driver of a controller. */
 export interface ClusterDriver extends BaseDriver {
   readonly kind: 'cluster'
+  /** Checks that a node of the last report is still connected. Rejects with the cause if it is not. */
+  confirm(node: NodeName): Promise<void>
   /** The creation of a node that the controller is connected to. It differs for each incarnation. */
   creationOf(node: NodeName): number | undefined
   /** The label of a node's cookie in reports, if it is not the current cookie. */

@@ -6,7 +6,7 @@ import { excerpt } from '../../core/common/excerpt.ts'
 import { hostOf, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
 import { hasMarkup, MARKUP_ADVICE, readNodeLines } from '../../core/model/node-list.ts'
 import { readProgramOutput, runProgram } from '../../runtime/run-program.ts'
-import type { NodeDistribution } from './distribution.ts'
+import type { Distribution } from './distribution.ts'
 
 // Every plan needs the list and waits at most 10 s for it. The other calls can also be aborted by their caller.
 const LIST_TIMEOUT_MS = 8_000
@@ -25,10 +25,7 @@ interface ExecSeams {
  *
  * No argument gets a value that a shell would evaluate, not even as a whole argument: `ssh` and many scripts pass theirs on to a shell.
  */
-export function createExecDistribution(
-  config: ExecDistributionConfig,
-  { self, addressOf }: ExecSeams,
-): NodeDistribution {
+export function createExecDistribution(config: ExecDistributionConfig, { self, addressOf }: ExecSeams): Distribution {
   const closing = new AbortController()
 
   async function list(): Promise<NodeName[]> {

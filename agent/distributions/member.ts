@@ -1,4 +1,5 @@
-// The distribution of a JavaScript node (`mode: member`): the agent and the node share one process, so the agent calls the node directly.
+// The driver of a JavaScript node (`mode: member`). The agent and the node share one process, so the agent calls the
+// node directly.
 import type { BeamConfig } from '../../core/config/config.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -7,25 +8,31 @@ import { type MemberNode, startMember } from '../../beam/member.ts'
 import { atom, tuple } from '../../beam/etf/term.ts'
 import { describeError } from '../../core/common/error.ts'
 import { withCookieOrigin } from '../config/cookie-origin.ts'
-import type { Distribution, LinkChange, NodeDistribution } from './distribution.ts'
-import { createDropLog, DROP_LOG, type WithDropLog } from './erlang/drop-log.ts'
+import type { Distribution, LinkChange } from './distribution.ts'
+import { NO_CLUSTER_FINDINGS, type NodeDriver } from './driver.ts'
+import { createDropLog } from './erlang/drop-log.ts'
 import { AGENT_PROCESS, type Intent, readNotice } from './erlang/leave-notices.ts'
 import { namesOf, notConnectedError, type PeerLinks } from './erlang/peer-links.ts'
 import { createCheckedNotices } from './erlang/restarts.ts'
 
-/** Starts a JavaScript node and returns its distribution. `close` stops the node. Rejects with the errors of `startMember`. */
-export async function openMemberDistribution(
+/** Its `leave` needs no arguments, so it is a `Distribution` too. */
+interface MemberDriver extends NodeDriver {
+  leave(): Promise<void>
+}
+
+/** Starts a JavaScript node and returns its driver. `close` stops the node. Rejects with the errors of `startMember`. */
+export async function openMemberDriver(
   config: BeamConfig,
   { self, log }: { self: NodeName; log: Log },
-): Promise<NodeDistribution> {
+): Promise<NodeDriver> {
   const { cookie, port, listen, hidden, tls, allow, epmd = {} } = config
   const node = await startMember({ name: self, cookie, port, listen, hidden, tls, allow, epmd, log })
-  const distribution = distributionOf(node)
-  const connect: Distribution['connect'] = (peer, options) =>
-    distribution.connect(peer, options).catch((error: unknown) => {
+  const driver = createMemberDriver(node)
+  const connect: NodeDriver['connect'] = (peer, options) =>
+    driver.connect(peer, options).catch((error: unknown) => {
       throw withCookieOrigin(error, config)
     })
-  return { ...distribution, connect, isNode: true, close: () => node.stop() }
+  return { ...driver, connect, isNode: true, close: () => node.stop() }
 }
 
 /**
@@ -43,9 +50,12 @@ export async function openMemberDistribution(
  * await agent.start()
  */
 export function distributionOf(node: MemberNode): Distribution {
+  return createMemberDriver(node)
+}
+
+function createMemberDriver(node: MemberNode): MemberDriver {
   const leaveNotices = createCheckedNotices(Date.now, (peer, address) => node.creationOf(peer, { address }))
   const drops = createDropLog()
-  const internal: WithDropLog = { [DROP_LOG]: drops }
   let intent: Intent = 'stays'
 
   /** Sends this node's intent to peers. erlang/leave-notices.ts explains the protocol. */
@@ -77,6 +87,7 @@ export function distributionOf(node: MemberNode): Distribution {
   }
 
   async function linksOf(peer: NodeName, limits: { timeoutMs: number; signal: AbortSignal }): Promise<PeerLinks> {
+    if (peer === node.name) return node.nodes()
     // A call would connect to a node that is not connected.
     if (!node.nodes().includes(peer)) return notConnectedError(node.name, peer)
     try {
@@ -88,12 +99,24 @@ export function distributionOf(node: MemberNode): Distribution {
   }
 
   return {
-    ...internal,
+    kind: 'node',
     self: node.name,
     names: 'erlang',
     // A peer that knows this address does not have to ask epmd for the port.
     address: { host: hostOf(node.name), port: node.port },
+    // The node has no `global`, so a peer that it cannot reach costs the others nothing.
+    pairs: undefined,
     list: async () => node.nodes(),
+    async report() {
+      const connected = node.nodes()
+      return {
+        ...NO_CLUSTER_FINDINGS,
+        connected,
+        drops: drops.take(connected),
+        incarnation: node.creation,
+        leaveNotices: leaveNotices.ages(),
+      }
+    },
     async connect(peer, { address, signal }) {
       intent = 'stays'
       leaveNotices.noteDial(peer)
@@ -110,9 +133,8 @@ export function distributionOf(node: MemberNode): Distribution {
       intent = 'stays'
       node.stay()
     },
-    farewells: leaveNotices.ages,
-    notePlan: leaveNotices.check,
-    life: () => node.creation,
+    track: leaveNotices.check,
+    incarnation: () => node.creation,
     linksOf: (peers, options) => Promise.all(peers.map((peer) => linksOf(peer, options))),
 
     async *changes(signal) {

@@ -2,10 +2,8 @@
 import { type Config, controllerOf } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { ControllerSeams } from '../controller/controller.ts'
-import { NODE_ROLE } from '../state/role.ts'
 import { driverOf } from '../distributions/adapter.ts'
-import type { NodeDistribution } from '../distributions/distribution.ts'
-import type { Driver } from '../distributions/driver.ts'
+import type { Driver, NodeDriver } from '../distributions/driver.ts'
 
 /** The names of the topologies whose members are all connected to each other. */
 export function fullMeshes(topologies: Config['topologies']): string[] {
@@ -20,16 +18,16 @@ type OpeningOptions = Pick<
 /** Opens the driver of the configured distribution. Throws `config` if the config has none. */
 export async function openDriver(config: Config, options: OpeningOptions): Promise<Driver> {
   const beam = controllerOf(config)
-  if (beam === undefined) return driverOf(await openDistribution(config, options), NODE_ROLE)
+  if (beam === undefined) return await openNodeDriver(config, options)
   const { createController } = await import('../controller/controller.ts')
   return createController(beam, { isDefaultName: config.isDefaultName ?? config.node === undefined, ...options })
 }
 
-/** Opens the distribution of one node. Throws `config` if the config has none. */
-export async function openDistribution(
+/** Opens the driver of one node. Throws `config` if the config has none. */
+async function openNodeDriver(
   { distribution, topologies }: Config,
   { self, log, addressOf }: OpeningOptions,
-): Promise<NodeDistribution> {
+): Promise<NodeDriver> {
   if (distribution === undefined) {
     throw new RollcallError(
       'config',
@@ -37,8 +35,8 @@ export async function openDistribution(
     )
   }
   if ('beam' in distribution && distribution.beam.mode === 'member') {
-    const { openMemberDistribution } = await import('../distributions/member.ts')
-    return await openMemberDistribution(distribution.beam, { self, log })
+    const { openMemberDriver } = await import('../distributions/member.ts')
+    return await openMemberDriver(distribution.beam, { self, log })
   }
   if ('beam' in distribution) {
     const { createSidecar } = await import('../distributions/sidecar/sidecar.ts')
@@ -49,5 +47,5 @@ export async function openDistribution(
     })
   }
   const { createExecDistribution } = await import('../distributions/exec.ts')
-  return createExecDistribution(distribution.exec, { self, addressOf })
+  return driverOf(createExecDistribution(distribution.exec, { self, addressOf }))
 }

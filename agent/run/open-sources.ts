@@ -85,8 +85,8 @@ export async function openSources(config: Config, options: SourcesOptions): Prom
       intervalMs: settings.intervalMs,
       followsTtl: settings.followsTtl,
       self: ownNode(config, self),
-      address: () => ofNode(driver())?.address(),
-      incarnation: async () => await ofNode(driver())?.askIncarnation(),
+      address: () => ofNode(driver())?.address,
+      incarnation: () => askIncarnation(ofNode(driver())),
       report: () => reportOn(topology),
       clock,
       log: events.logFor({ topology }),
@@ -95,6 +95,12 @@ export async function openSources(config: Config, options: SourcesOptions): Prom
     return { ...opened, fingerprint }
   })
   return { sources: await allOrNone(sources, reusable), controller }
+}
+
+/** Reaches the node first, because a sidecar learns the incarnation by connecting. Rejects if the node is down. */
+async function askIncarnation(driver: NodeDriver | undefined): Promise<number | undefined> {
+  await driver?.list()
+  return driver?.incarnation()
 }
 
 function ofCluster(driver: Driver | undefined): ClusterDriver | undefined {

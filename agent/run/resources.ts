@@ -1,5 +1,5 @@
 // Opens and closes what the runner acts on: the state file, the sources and the driver.
-import type { Config, SourceConfig } from '../../core/config/config.ts'
+import { type Config, isController, type SourceConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { State } from '../../core/plan/state.ts'
@@ -9,7 +9,6 @@ import type { Log } from '../../runtime/log.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { findSelf } from '../config/node-name.ts'
-import { driverOf } from '../distributions/adapter.ts'
 import type { Distribution } from '../distributions/distribution.ts'
 import type { ClusterDriver, Driver } from '../distributions/driver.ts'
 import { openDriver } from './open-driver.ts'
@@ -21,7 +20,6 @@ import type { GroupOf } from '../state/facts.ts'
 import { configuredGroups } from '../state/groups.ts'
 import type { DeferredWarning } from '../state/inputs.ts'
 import { addressesIn } from '../state/members.ts'
-import type { Role } from '../state/role.ts'
 import type { Snapshot } from '../state/snapshot.ts'
 import type { AgentState } from '../state/state.ts'
 
@@ -44,14 +42,14 @@ export interface AgentResources {
 
 /** The seams of an agent that replace a resource. A program may pass an instance of a class, so they must not be spread. */
 interface ResourceSeams extends SocketSeam {
-  readonly driver?: Driver
   readonly distribution?: Distribution
   readonly loadSource?: (source: SourceConfig) => Promise<Source<unknown>>
 }
 
 /** What the resources need from the agent. */
 interface ResourceOptions {
-  readonly role: Role
+  /** The driver that the agent was given. Without it, the config names one. */
+  readonly given: Driver | undefined
   readonly canReload: boolean
   readonly currentConfig: () => Config
   readonly state: Readonly<AgentState>
@@ -67,9 +65,13 @@ const CLOSE_TIMEOUT_MS = 5_000
 export async function openResources(
   config: Config,
   seams: ResourceSeams,
-  { role, canReload, currentConfig, state, snapshot, clock, signal, events }: ResourceOptions,
+  { given, canReload, currentConfig, state, snapshot, clock, signal, events }: ResourceOptions,
 ): Promise<AgentResources> {
   const { distribution } = seams
+  if (distribution !== undefined && isController(config)) {
+    const problem = 'The distribution option connects one node, but the config has mode: controller.'
+    throw new RollcallError('config', `${problem} Remove the option, or the distribution section of the config.`)
+  }
   const log = events.logFor()
   for (const { message, ...fields } of config.warnings ?? []) log.warn(fields, message)
   const self = config.node ?? distribution?.self ?? findSelf(config, process.env)
@@ -99,10 +101,7 @@ export async function openResources(
   const addressOf = (node: NodeName) => addressesIn(state.plan?.state ?? saved).get(node)
   let driver: Driver
   try {
-    driver =
-      seams.driver ??
-      (distribution && driverOf(distribution, role)) ??
-      (await openDriver(config, { self, log, addressOf, ...controller?.seams }))
+    driver = given ?? (await openDriver(config, { self, log, addressOf, ...controller?.seams }))
   } catch (error) {
     for (const source of sources) source.close()
     throw error

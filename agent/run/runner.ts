@@ -136,7 +136,7 @@ export function createRunner(initial: Config, { clock, signal, events, ...settin
       case 'continue':
         return post({ type: 'continue' })
       case 'planned':
-        void logFailure(() => driver.track(effect.members), log, "the distribution's notePlan() failed")
+        void logFailure(() => driver.track(effect.members), log, 'cannot pass the members to the distribution')
         return writer?.offer(effect.state, [...state.warnings.deferred.values()])
       case 'warn':
         return log.warn(effect.fields, effect.message)

@@ -94,7 +94,7 @@ export function createSurvey(options: SurveyOptions): Survey {
   }
 
   async function collect(current: Snapshot, childSignal: AbortSignal): Promise<MeshReport> {
-    if (!driver.canSurvey) {
+    if (driver.linksOf === undefined) {
       const message = 'This distribution cannot ask other nodes for their connections.'
       throw new RollcallError('survey_unsupported', message)
     }
@@ -155,7 +155,7 @@ export function createSurvey(options: SurveyOptions): Survey {
   /** Whether this agent makes the reports. If every agent did, a mesh of 150 nodes would make 22,500 calls a minute. */
   function isCollector(): boolean {
     const current = snapshot()
-    if (current.plan === undefined || !driver.canSurvey || topologies().length === 0) return false
+    if (current.plan === undefined || driver.linksOf === undefined || topologies().length === 0) return false
     if (current.role.answersForAll) return true
     return meshesOf(current).every((mesh) => [...mesh].every((node) => node >= self || !current.links.has(node)))
   }

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { decode, encode } from 'dns-packet'
-import { createAgent } from '../../agent/agent.ts'
+import { assembleAgent } from '../../agent/agent.ts'
 import { parseConfig } from '../../core/config/config.ts'
 import { dnsSource } from '../../sources/dns/source.ts'
-import { createFakeLog, createFakeMesh } from '../support/fakes.ts'
+import { createFakeController, createFakeDriver, createFakeLog, createFakeMesh } from '../support/fakes.ts'
 import { createManualClock } from '../support/manual-clock.ts'
 
 const ADDRESSES = ['10.0.0.1', '10.0.0.2', '10.0.0.3', '10.0.0.4', '10.0.0.5']
@@ -35,10 +35,10 @@ async function control(
     distribution: { beam: { mode, cookie: 'c' } },
     topologies: { web: { sources: [{ dns }], ...topology } },
   }
-  const distribution = createFakeMesh(raw.node, { isController: mode === 'controller' })
-  const agent = createAgent(parseConfig(raw, { file: 'rollcall.yaml', env: {} }), {
+  const distribution = createFakeMesh(raw.node)
+  const { agent } = assembleAgent(parseConfig(raw, { file: 'rollcall.yaml', env: {} }), {
     clock,
-    distribution,
+    driver: mode === 'controller' ? createFakeController(distribution) : createFakeDriver(distribution),
     log: createFakeLog(),
     loadSource: async () => ({
       ...dnsSource,

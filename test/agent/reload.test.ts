@@ -8,7 +8,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { assembleAgent } from '../../agent/agent.ts'
 import { parseConfig } from '../../core/config/config.ts'
 import { temporaryDirectory } from '../support/cli-process.ts'
-import { complete, createFakeLog, createFakeMesh, looking } from '../support/fakes.ts'
+import { complete, createFakeController, createFakeLog, createFakeMesh, looking } from '../support/fakes.ts'
 import { lend } from '../support/lent-plugin.ts'
 import { createManualClock } from '../support/manual-clock.ts'
 import { HANG_MS } from '../support/until.ts'
@@ -173,7 +173,7 @@ describe('a reload ends a source', { timeout: HANG_MS }, () => {
       const loadSource = t.mock.fn(async (_source) => empty)
       const sources = [{ static: { nodes: [B] } }, { dns: { query: 'app.test.' } }]
       const raw = { distribution: { beam: { mode: 'controller', cookie: 'a-test-cookie' } } }
-      const seams = { loadSource, distribution: createFakeMesh(A, { isController: true }) }
+      const seams = { loadSource, distribution: undefined, driver: createFakeController(createFakeMesh(A)) }
       const { reload } = await start(t, { sources }, { raw, seams })
       await reload()
       await reload({ sources, ...edit })

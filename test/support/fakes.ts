@@ -3,7 +3,9 @@ import { AnyCodeError } from '../../core/common/error.ts'
 import { type Observation, up } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { defaultPolicy, type Policy } from '../../core/model/policy.ts'
+import { driverOf } from '../../agent/distributions/adapter.ts'
 import type { Distribution } from '../../agent/distributions/distribution.ts'
+import { type ClusterDriver, NO_CLUSTER_FINDINGS, type NodeDriver } from '../../agent/distributions/driver.ts'
 import { createEvents } from '../../agent/run/events.ts'
 import type { AgentPlan } from '../../agent/state/agent-plan.ts'
 import type { Facts } from '../../agent/state/facts.ts'
@@ -30,7 +32,6 @@ export function createFakeMesh(self: NodeName, behaviour: Partial<Distribution> 
   const mesh: FakeMesh = {
     self,
     isNode: behaviour.isNode ?? false,
-    ...(behaviour.isController && { isController: true }),
     links,
     calls,
     async list() {
@@ -57,20 +58,46 @@ export function createFakeMesh(self: NodeName, behaviour: Partial<Distribution> 
       await behaviour.close?.()
     },
   }
-  const { changes, farewells, life, stay } = behaviour
+  const { changes } = behaviour
+  return { ...mesh, ...(changes && { changes }) }
+}
+
+/** What a sidecar can do beyond a distribution. */
+export interface NodeBehaviour
+  extends Partial<Pick<NodeDriver, 'incarnation' | 'linksOf' | 'pairs' | 'stay' | 'track'>> {
+  readonly leaveNotices?: () => ConnectionReport['leaveNotices']
+}
+
+/** The driver of one node over a distribution. An agent takes it as its `distribution`. */
+export function createFakeDriver(mesh: Distribution, { leaveNotices, ...behaviour }: NodeBehaviour = {}): NodeDriver {
+  const driver = { ...driverOf(mesh), ...behaviour }
   return {
-    ...mesh,
-    ...(changes && { changes }),
-    ...(farewells && { farewells }),
-    ...(life && { life }),
-    ...(stay && { stay }),
+    ...driver,
+    async report() {
+      const report = await driver.report()
+      return { ...report, incarnation: driver.incarnation(), leaveNotices: leaveNotices?.() ?? {} }
+    },
+  }
+}
+
+/** The driver of a controller over a distribution, which lists the nodes that are connected to all others. */
+export function createFakeController(mesh: Distribution): ClusterDriver {
+  return {
+    ...driverOf(mesh),
+    kind: 'cluster',
+    confirm: async () => undefined,
+    creationOf: () => undefined,
+    cookieLabelOf: () => undefined,
+    relayScan: async () => undefined,
+    remove: async () => undefined,
+    configure: () => undefined,
+    answerBootCalls: async () => undefined,
   }
 }
 
 /** What the driver of a node reports to `step`. */
 export function reportOf(connected: NodeName[], leaveNotices = {}): ConnectionReport {
-  const nothing = { stale: undefined, awake: new Set(), silent: new Map(), ended: new Set(), unlisted: [], hidden: [] }
-  return { connected, leaveNotices, ...nothing }
+  return { ...NO_CLUSTER_FINDINGS, connected, leaveNotices }
 }
 
 /** A log that stores its lines. */

@@ -4,14 +4,6 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import { isAtom, type Term } from '../../../beam/etf/term.ts'
 import type { Drop } from '../../state/drops.ts'
 
-/** The key of a distribution's drop log. It is a symbol, because a user's distribution may have any member. */
-export const DROP_LOG: unique symbol = Symbol('drop log')
-
-/** A distribution that knows why its connections end. */
-export interface WithDropLog {
-  readonly [DROP_LOG]?: DropLog
-}
-
 /** The connections that have ended since the last `take`. */
 export interface DropLog {
   noteUp(node: NodeName): void

@@ -15,12 +15,10 @@ import { call, showTerm } from '../../../beam/rpc.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { withDeadline } from '../../../runtime/with-timeout.ts'
 import { createDiagnosis, epmdOf } from '../erlang/diagnosis.ts'
-import type { LeaveCause } from '../../state/inputs.ts'
-import { LEAVE, UNSYNCED, type WithLeaveCause, type WithSyncCheck } from '../adapter.ts'
-import type { NodeDistribution } from '../distribution.ts'
+import type { ConnectionReport, LeaveCause } from '../../state/inputs.ts'
+import { type LinksOf, NO_CLUSTER_FINDINGS, type NodeDriver } from '../driver.ts'
 import { askForLinks, namesOf, notConnectedError } from '../erlang/peer-links.ts'
 import { explainStep } from '../erlang/preflight.ts'
-import { DROP_LOG, type WithDropLog } from '../erlang/drop-log.ts'
 import { createIdentity, type WireNames, wireNames } from '../erlang/identity.ts'
 import { readHiddenFlag } from '../erlang/link-types.ts'
 import { createOwnDisconnects, refuseIfStaying } from './own-disconnects.ts'
@@ -56,15 +54,16 @@ export function sidecarNames({ name }: Pick<BeamConfig, 'name'>, self: NodeName)
 }
 
 /**
- * Creates the distribution of a sidecar for the BEAM node `self`. `close` leaves the node's connections as they are. While the node is down, every
+ * Creates the driver of a sidecar for the BEAM node `self`. `close` leaves the node's connections as they are. While the node is down, every
  * call throws the cause.
  */
-export function createSidecar(
-  config: BeamConfig,
-  seams: SidecarSeams,
-): NodeDistribution & WithDropLog & WithSyncCheck & WithLeaveCause {
+export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDriver {
   const { self, log, clock = systemClock, env = process.env, isPartial = false } = seams
   const { cookie, port, tls } = config
+  // With a custom `list` function, such as Partisan's, the cluster does not use the BEAM's connections.
+  const usesBeamLinks = config.list === undefined
+  // In a partial mesh or with a custom `connect`, `global` does not disconnect nodes because of an unreachable pair.
+  const probesPairs = !isPartial && config.connect === undefined
   const names = sidecarNames(config, self)
   const identity = createIdentity(names, log)
   const { host: epmdHost, port: epmdPort } = epmdOf(config, env)
@@ -174,16 +173,28 @@ export function createSidecar(
 
   async function list(): Promise<NodeName[]> {
     const ask = async () => namesOf(await run(config.list ?? ['erlang', 'nodes', 'connected'], []))
-    const connected = await (config.list === undefined ? sidecar.listReported(ask) : ask())
+    const connected = await (usesBeamLinks ? sidecar.listReported(ask) : ask())
     // No report takes the drops of connections that the cluster does not use.
-    if (config.list !== undefined) sidecar.drops.take([])
+    if (!usesBeamLinks) sidecar.drops.take([])
     else if (connected.some((node) => known.has(node))) syncCheck.start(await sidecar.connection())
     return connected.filter((node) => !names.includes(node))
   }
 
+  async function report(): Promise<ConnectionReport> {
+    const connected = await list()
+    return {
+      ...NO_CLUSTER_FINDINGS,
+      connected,
+      drops: usesBeamLinks ? sidecar.drops.take(connected) : undefined,
+      unsynced: usesBeamLinks ? syncCheck.unsynced() : [],
+      incarnation: sidecar.creation(),
+      leaveNotices: leaveNotices.ages(),
+    }
+  }
+
   /** Calls a custom `disconnect` for each peer. One that fails keeps its peer connected, which the leave reports. */
   async function disconnectCustom(mfa: readonly string[], formerPeers: readonly NodeName[]): Promise<void> {
-    const peers = new Set([...formerPeers, ...(config.list === undefined ? [] : await list())])
+    const peers = new Set([...formerPeers, ...(usesBeamLinks ? [] : await list())])
     const limit = { ms: CUSTOM_DISCONNECT_MS, clock, expected: 'the disconnect function' }
     const results = await Promise.allSettled(
       Array.from(peers, (node) => withDeadline((signal) => run(mfa, [atom(node)], signal), limit)),
@@ -203,7 +214,7 @@ export function createSidecar(
     await call(connection, 'global', 'sync', [], { timeoutMs: SYNC_TIMEOUT_MS }).catch(() => undefined)
     // A peer that misses this notice reconnects to the node for as long as its source lists it.
     await sidecar.announce('leaves')
-    const usesOwnList = config.disconnect !== undefined && config.list === undefined
+    const usesOwnList = config.disconnect !== undefined && usesBeamLinks
     const visible = usesOwnList ? namesOf(await run(['erlang', 'nodes'], [])) : []
     const left = await leaveGlobal(connection, { clock, disconnect: ownDisconnects.disconnect })
     // `global` closes neither connections to hidden nodes nor any connection of a hidden node. Close these one by one.
@@ -216,19 +227,21 @@ export function createSidecar(
     if (config.disconnect !== undefined) await disconnectCustom(config.disconnect, [...members, ...visible])
   }
 
-  const linksOf: NodeDistribution['linksOf'] = async (nodes, { timeoutMs, signal }) => {
+  const linksOf: LinksOf = async (nodes, { timeoutMs, signal }) => {
     // erpc would connect to a node that is not connected, so ask only the nodes in a fresh list.
-    const linked = new Set(await list())
+    const connected = await list()
+    const linked = new Set(connected)
     const asked = nodes.filter((node) => linked.has(node))
     const byNode = await askForLinks(await sidecar.connection(), asked, { timeoutMs, signal })
-    return nodes.map((node) => byNode.get(node) ?? notConnectedError(self, node))
+    return nodes.map((node) => (node === self ? connected : (byNode.get(node) ?? notConnectedError(self, node))))
   }
 
   return {
+    kind: 'node',
     self,
     list,
-    // With a custom `list` function, such as Partisan's, the cluster does not use the BEAM's connections.
-    ...(config.list === undefined && { linksOf, [DROP_LOG]: sidecar.drops, [UNSYNCED]: syncCheck.unsynced }),
+    report,
+    linksOf: usesBeamLinks ? linksOf : undefined,
 
     async connect(node, { signal }) {
       leaveNotices.noteDial(node)
@@ -259,24 +272,18 @@ export function createSidecar(
       else await evict(node, signal)
     },
 
-    leave: (members = []) => leave(members, 'command'),
-    [LEAVE]: leave,
+    leave,
     async stay() {
       await Promise.all([sidecar.announce('stays'), ownDisconnects.end().catch(logFailure)])
     },
 
     changes: sidecar.changes,
-    farewells: leaveNotices.ages,
-    notePlan(members) {
+    track(members) {
       known = members.known
       leaveNotices.check(members)
     },
-    // In a partial mesh or with a custom `connect`, `global` does not disconnect nodes because of an unreachable pair.
-    ...(!isPartial &&
-      config.connect === undefined && {
-        pairs: createPairProbe(config, { self, identity, epmdPort, sidecar, requireOpen }),
-      }),
-    life: sidecar.creation,
+    pairs: probesPairs ? createPairProbe(config, { self, identity, epmdPort, sidecar, requireOpen }) : undefined,
+    incarnation: sidecar.creation,
     async close() {
       closing.abort()
       await sidecar.close()

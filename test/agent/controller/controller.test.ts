@@ -1,12 +1,19 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { createAgent } from '../../../agent/agent.ts'
+import { assembleAgent } from '../../../agent/agent.ts'
 import { describeStatus } from '../../../cli/commands/status.ts'
 import type { RecentEvent } from '../../../agent/run/events.ts'
 import { CLUSTER_ROLE } from '../../../agent/state/role.ts'
 import { statusOf } from '../../../agent/status/status.ts'
 import { RollcallError } from '../../../core/common/error.ts'
-import { configOf, createFakeLog, createFakeMesh, createFakeView, listing } from '../../support/fakes.ts'
+import {
+  configOf,
+  createFakeController,
+  createFakeLog,
+  createFakeMesh,
+  createFakeView,
+  listing,
+} from '../../support/fakes.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 
 const SELF = 'rollcall@ops'
@@ -16,13 +23,13 @@ const [B, C, D] = ['b@10.0.0.2', 'c@10.0.0.3', 'd@10.0.0.4'] as const
 async function setUp(t: TestContext, { refused = [] as string[] } = {}) {
   const clock = createManualClock()
   const distribution = createFakeMesh(SELF, {
-    isController: true,
     async connect(node) {
       if (refused.includes(node)) throw new RollcallError('cookie_rejected', 'The cookie was rejected.')
     },
   })
   const { config, loadSource } = configOf({ dns: listing(() => [B, C, D]) })
-  const agent = createAgent({ ...config, node: SELF }, { log: createFakeLog(), clock, distribution, loadSource })
+  const driver = createFakeController(distribution)
+  const { agent } = assembleAgent({ ...config, node: SELF }, { log: createFakeLog(), clock, driver, loadSource })
   const events: RecentEvent[] = []
   agent.on('*', (event) => void events.push(event))
   t.after(() => agent.stop())

@@ -2,22 +2,29 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import * as z from 'zod/mini'
 import { createAgent } from '../../../agent/agent.ts'
-import type { Distribution } from '../../../agent/distributions/distribution.ts'
 import { up } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Source } from '../../../sources/source.ts'
-import { configOf, createFakeLog, createFakeMesh, listing } from '../../support/fakes.ts'
+import {
+  configOf,
+  createFakeDriver,
+  createFakeLog,
+  createFakeMesh,
+  listing,
+  type NodeBehaviour,
+} from '../../support/fakes.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 
 const SELF = 'a@10.0.0.1'
 const B = 'b@10.0.0.2'
 
 /** An agent whose source lists `nodes`, after its first round. */
-async function start(t: TestContext, nodes: () => readonly NodeName[], behaviour: Partial<Distribution>) {
+async function start(t: TestContext, nodes: () => readonly NodeName[], behaviour: NodeBehaviour) {
   const clock = createManualClock()
-  const mesh = createFakeMesh(SELF, behaviour)
+  const mesh = createFakeMesh(SELF)
+  const distribution = createFakeDriver(mesh, behaviour)
   const { config, loadSource } = configOf({ s: listing(nodes) })
-  const agent = createAgent(config, { log: createFakeLog(), clock, distribution: mesh, loadSource })
+  const agent = createAgent(config, { log: createFakeLog(), clock, distribution, loadSource })
   t.after(() => agent.stop())
   await agent.start()
   await clock.advance(100)
@@ -27,7 +34,7 @@ async function start(t: TestContext, nodes: () => readonly NodeName[], behaviour
 
 test('a node that sent a leave notice is not dialled, though its source still lists it', async (t) => {
   let farewells = {}
-  const { clock, mesh, dials } = await start(t, () => [SELF, B], { farewells: () => farewells })
+  const { clock, mesh, dials } = await start(t, () => [SELF, B], { leaveNotices: () => farewells })
   assert.deepEqual(dials(), [`connect ${B}`])
   farewells = { [B]: 0 }
   mesh.links.clear()
@@ -40,7 +47,7 @@ test('a node that sent a leave notice is not dialled, though its source still li
 
 test('a request to leave that comes before the first connection to the node counts', async (t) => {
   let life: number | undefined
-  const { agent, clock, mesh } = await start(t, () => [SELF, B], { life: () => life })
+  const { agent, clock, mesh } = await start(t, () => [SELF, B], { incarnation: () => life })
   const left = agent.leave()
   life = 7
   await clock.advance(30_000)
@@ -70,7 +77,7 @@ test('a node that restarts after it has left is announced by its sources as a ne
   let life = 1
   let loads = 0
   const announced: string[] = []
-  const mesh = createFakeMesh(SELF, { life: () => life })
+  const distribution = createFakeDriver(createFakeMesh(SELF), { incarnation: () => life })
   const { config } = configOf({ s: listing(() => [SELF, B]) })
   const loadSource = async (): Promise<Source<unknown>> => {
     const start = ++loads
@@ -85,7 +92,7 @@ test('a node that restarts after it has left is announced by its sources as a ne
       leave: async () => void announced.push(`leave ${start}`),
     }
   }
-  const agent = createAgent(config, { log: createFakeLog(), clock, distribution: mesh, loadSource })
+  const agent = createAgent(config, { log: createFakeLog(), clock, distribution, loadSource })
   t.after(() => agent.stop())
   await agent.start()
   await clock.advance(100)

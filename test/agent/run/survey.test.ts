@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { PeerLinks } from '../../../agent/distributions/erlang/peer-links.ts'
 import { driverOf } from '../../../agent/distributions/adapter.ts'
-import { NODE_ROLE, roleOf } from '../../../agent/state/role.ts'
+import { roleOf } from '../../../agent/state/role.ts'
 import { createSurvey } from '../../../agent/run/survey.ts'
 import { up } from '../../../core/model/member.ts'
 import { plan } from '../../../core/plan/plan.ts'
@@ -38,21 +38,18 @@ function setUp(
   t.after(() => ended.abort())
   const clock = createManualClock()
   const asked: (readonly string[])[] = []
-  const mesh = createFakeMesh(self, { isController })
+  const mesh = createFakeMesh(self)
   for (const node of Object.keys(views)) mesh.links.add(node)
   const decided = plan(undefined, { self, isController, now: 2_000, links: [...mesh.links], topologies })
   const away = { code: 'not_connected', message: 'no connection' }
-  const distribution = {
-    ...mesh,
-    async linksOf(nodes: readonly string[]) {
-      asked.push(nodes)
-      return nodes.map((node) => views[node] ?? away)
-    },
+  async function linksOf(nodes: readonly string[]) {
+    asked.push(nodes.filter((node) => node !== self))
+    return nodes.map((node) => (node === self ? [...mesh.links] : (views[node] ?? away)))
   }
   const { signal } = ended
   const facts = { self, role: roleOf(isController), plan: () => decided, links: mesh.links }
   const survey = createSurvey({
-    driver: driverOf(distribution, roleOf(isController)),
+    driver: { ...driverOf(mesh), linksOf },
     topologies: () => Object.keys(topologies),
     clock,
     signal,
@@ -177,7 +174,7 @@ test('without a way to ask other nodes there is an error, and no report', async 
   const distribution = createFakeMesh(A)
   const clock = createManualClock()
   const survey = createSurvey({
-    driver: driverOf(distribution, NODE_ROLE),
+    driver: driverOf(distribution),
     topologies: () => ['web'],
     clock,
     signal,

@@ -3,10 +3,16 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { type TestContext, test } from 'node:test'
 import { assembleAgent } from '../../../agent/agent.ts'
-import { driverOf } from '../../../agent/distributions/adapter.ts'
-import { roleOf } from '../../../agent/state/role.ts'
 import { AnyCodeError } from '../../../core/common/error.ts'
-import { complete, configOf, createFakeLog, createFakeMesh, looking } from '../../support/fakes.ts'
+import {
+  complete,
+  configOf,
+  createFakeController,
+  createFakeDriver,
+  createFakeLog,
+  createFakeMesh,
+  looking,
+} from '../../support/fakes.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 
 const [A, B, C, D] = ['a@10.0.0.1', 'a@10.0.0.2', 'a@10.0.0.3', 'a@10.0.0.4']
@@ -17,7 +23,7 @@ function setUp(t: TestContext, { isController = false, ...options } = {}) {
   const log = createFakeLog()
   const world = { listed: [A, B, C, D], unnamed: [], errors: new Map() }
   const mesh = createFakeMesh(A, { connect: async (node) => reach(node) })
-  const base = driverOf(mesh, roleOf(isController))
+  const base = isController ? createFakeController(mesh) : createFakeDriver(mesh)
   const source = looking(async () => ({ ...complete('s', clock.now(), world.listed), unnamed: world.unnamed }))
   const { config, loadSource } = configOf({ s: source }, options)
 

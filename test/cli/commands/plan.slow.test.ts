@@ -9,14 +9,14 @@ import { plan } from '../../../cli/commands/plan.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import { parseConfig } from '../../../core/config/config.ts'
 import { captureOutput } from '../../support/capture-output.ts'
-import { createFakeLog, createFakeMesh, listing } from '../../support/fakes.ts'
+import { createFakeDriver, createFakeLog, createFakeMesh, listing, type NodeBehaviour } from '../../support/fakes.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 
 const [SELF, B, C, D] = ['a@10.0.0.1', 'b@10.0.0.2', 'c@10.0.0.3', 'd@10.0.0.4'] as const
 const ALL = [SELF, B, C, D]
 
 /** An agent whose source lists ALL at first. `planWith` runs the command with a config that lists other nodes, or has other topologies. */
-async function setUp(t: TestContext, mesh: Partial<Distribution> = {}) {
+async function setUp(t: TestContext, mesh: Partial<Distribution> = {}, node: NodeBehaviour = {}) {
   const directory = await mkdtemp(join(tmpdir(), 'rollcall-plan-'))
   const [file, state] = [join(directory, 'rollcall.yaml'), join(directory, 'state.json')]
   const base = { node: SELF, agent: { control: join(directory, 'control.sock'), state } }
@@ -24,7 +24,7 @@ async function setUp(t: TestContext, mesh: Partial<Distribution> = {}) {
   const clock = createManualClock()
   let listed: string[] = ALL
   const agent = createAgent(parseConfig({ ...base, topologies: { web: topologyOf(ALL) } }, { file, env: {} }), {
-    distribution: createFakeMesh(SELF, mesh),
+    distribution: createFakeDriver(createFakeMesh(SELF, mesh), node),
     loadSource: async () => listing(() => listed),
     clock,
     log: createFakeLog(),
@@ -84,7 +84,7 @@ test('plan does not promise to dial a node that has sent a leave notice', async 
     if (node === D) throw new RollcallError('not_registered', 'It has stopped.')
   }
   const farewells: Record<string, number> = {}
-  const { clock, planWith } = await setUp(t, { connect, farewells: () => farewells })
+  const { clock, planWith } = await setUp(t, { connect }, { leaveNotices: () => farewells })
   farewells[D] = 0
   await clock.advance(20_000)
   assert.match((await planWith(ALL))[1], /2 of 2 peers connected\n.*\nnothing to do\n$/)

@@ -2,10 +2,7 @@ import * as z from 'zod/mini'
 import { assembleAgent } from '../../../agent/agent.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { createController } from '../../../agent/controller/controller.ts'
-import { driverOf } from '../../../agent/distributions/adapter.ts'
-import type { Driver } from '../../../agent/distributions/driver.ts'
-import { NODE_ROLE } from '../../../agent/state/role.ts'
-import type { Distribution } from '../../../agent/distributions/distribution.ts'
+import { type Driver, NO_CLUSTER_FINDINGS, type NodeDriver } from '../../../agent/distributions/driver.ts'
 import { AnyCodeError } from '../../../core/common/error.ts'
 import type { Observation } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
@@ -19,7 +16,7 @@ const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }
 
 /** Starts the real agent with a simulated clock, distribution and sources, and with the algorithm's `plan`. */
 export function startAgent(environment: AgentEnvironment): void {
-  const driver = controlled(environment) ?? driverOf(distributionOf(environment), NODE_ROLE)
+  const driver = controlled(environment) ?? nodeDriverOf(environment)
   const { agent, view } = assembleAgent(configOf(environment), {
     log: { ...SILENT, warn: (_fields, message) => environment.warned(message) },
     clock: clockOf(environment),
@@ -85,7 +82,7 @@ function controlled(environment: AgentEnvironment): Driver | undefined {
   return controller
 }
 
-function distributionOf(environment: AgentEnvironment): Distribution {
+function nodeDriverOf(environment: AgentEnvironment): NodeDriver {
   function done(act: (ended: DialEnd) => void): Promise<void> {
     return new Promise((resolve, reject) => {
       act((error) => {
@@ -94,16 +91,20 @@ function distributionOf(environment: AgentEnvironment): Distribution {
       })
     })
   }
+  const list = async () => environment.links()
   return {
+    kind: 'node',
     self: environment.self,
-    list: async () => environment.links(),
+    list,
+    report: async () => ({ ...NO_CLUSTER_FINDINGS, connected: await list(), leaveNotices: environment.farewells() }),
     connect: (node) => done((ended) => environment.dial(node, ended)),
     disconnect: (node, { reason }) => done((ended) => environment.cut(node, reason, ended)),
     leave: async () => environment.leave(),
     stay: async () => environment.stay(),
-    farewells: environment.farewells,
-    notePlan: environment.notePlan,
-    ...(environment.pairs && { pairs: environment.pairs }),
+    track: environment.notePlan,
+    pairs: environment.pairs,
+    linksOf: undefined,
+    incarnation: () => undefined,
     changes: (signal) => changesOf(environment, signal),
     close: async () => {},
   }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
-import { openDistribution } from '../../../../agent/run/open-driver.ts'
+import { openDriver } from '../../../../agent/run/open-driver.ts'
 import { atom, charlist, isAtom, isKind, type Pid, type Term, type Tuple, tuple } from '../../../../beam/etf/term.ts'
 import { type MemberNode, startMember } from '../../../../beam/member.ts'
 import { type BeamConfig, parseConfig } from '../../../../core/config/config.ts'
@@ -114,7 +114,7 @@ const options = () => ({ signal: new AbortController().signal, reason: 'absent' 
 
 test('a config without a distribution is an error that says what is missing', async () => {
   const config = parseConfig({ topologies: { web: { sources: [] } } }, { file: 'rollcall.yaml', env: {} })
-  const opening = openDistribution(config, { self: SELF, log: createFakeLog() })
+  const opening = openDriver(config, { self: SELF, log: createFakeLog() })
   await assert.rejects(opening, { code: 'config', message: /Missing section "distribution"/ })
 })
 
@@ -122,7 +122,7 @@ test('the agent lists the connections of its node without its own, and reports e
   const { self, log, distribution } = await setUp(t)
   self.beam.links = [B]
   const stop = new AbortController()
-  const changes = distribution.changes?.(stop.signal)[Symbol.asyncIterator]() ?? assert.fail()
+  const changes = distribution.changes(stop.signal)[Symbol.asyncIterator]()
   const next = async () => (await soon('a change', changes.next())).value as unknown
   for (const node of [SELF, B]) assert.deepEqual(await next(), { node, up: true })
   assert.deepEqual(await distribution.list(), [B])
@@ -226,9 +226,9 @@ test('a hidden peer is disconnected by the node itself', async (t) => {
 test('a node announces its leave, disconnects itself and its hidden peers, and announces that it stays before it reconnects', async (t) => {
   const { self, distribution } = await setUp(t)
   Object.assign(self.beam, { links: [B, C], hidden: [C] })
-  await distribution.leave([B, C])
+  await distribution.leave([B, C], 'command')
   assert.deepEqual(self.calls(), ['says leaves', 'leave', `disconnect ${C}`])
-  await distribution.leave([])
+  await distribution.leave([], 'command')
   assert.deepEqual(self.calls(), ['leave'])
   await distribution.connect(B, options())
   assert.deepEqual(self.calls(), ['says stays', `connect ${B}`])
@@ -241,8 +241,7 @@ test('a leave notice from a peer is kept until that peer announces that it stays
   await distribution.list()
   const hear = async (...intents: string[]) => {
     for (const intent of intents) await self.tell(tuple(atom('says'), AGENT, atom(intent)))
-    await distribution.list()
-    return distribution.farewells?.()
+    return (await distribution.report()).leaveNotices
   }
   assert.deepEqual(await hear('leaves'), { [B]: 0 })
   await clock.advance(1_000)
@@ -253,7 +252,7 @@ test('a leave notice from a peer is kept until that peer announces that it stays
 test('a node that `global` connects again while it leaves disconnects again', async (t) => {
   const { self, clock, distribution } = await setUp(t)
   self.beam.visible = [[B], [B], []]
-  const left = distribution.leave([B])
+  const left = distribution.leave([B], 'command')
   for (const calls of [['says leaves', 'leave'], ['leave']]) {
     await until('a wait', () => clock.sleeping() === 1)
     assert.deepEqual(self.calls(), calls)
@@ -266,12 +265,12 @@ test('a node that `global` connects again while it leaves disconnects again', as
 test('a hidden node closes all its connections, and so does one with an old OTP, if that is safe', async (t) => {
   const { self, distribution } = await setUp(t)
   Object.assign(self.beam, { links: [B, C], hiddenFlag: [], hasDisconnect: false })
-  await distribution.leave([B])
+  await distribution.leave([B], 'command')
   assert.deepEqual(self.calls(), ['says leaves', `disconnect ${B}`, `disconnect ${C}`])
   self.beam.hiddenFlag = ['false']
-  await assert.rejects(distribution.leave([B]), { code: 'cut_unsafe' })
+  await assert.rejects(distribution.leave([B], 'command'), { code: 'cut_unsafe' })
   self.beam.isUnsafe = false
-  await distribution.leave([B])
+  await distribution.leave([B], 'command')
   assert.deepEqual(self.calls(), [`disconnect ${B}`, `disconnect ${C}`])
 })
 
@@ -284,7 +283,12 @@ test('the node asks its peers for their connections, and each missing result has
   ]
   const asked = async (...nodes: string[]) => await distribution.linksOf?.(nodes, { ...options(), timeoutMs: 1_000 })
   const codeOf = (links: unknown) => (links as { code?: string }).code ?? links
-  assert.deepEqual((await asked(B, 'app@127.0.0.4', C))?.map(codeOf), [[SELF, C], 'not_connected', 'rpc_timeout'])
+  assert.deepEqual((await asked(SELF, B, 'app@127.0.0.4', C))?.map(codeOf), [
+    [B, C],
+    [SELF, C],
+    'not_connected',
+    'rpc_timeout',
+  ])
   await assert.rejects(asked(B), { code: 'list_malformed', message: /1 results .*erpc:multicall.*\[/ })
 })
 
@@ -299,7 +303,7 @@ test('configured functions replace the built-in ones', async (t) => {
   await distribution.disconnect(B, options())
   assert.deepEqual(self.calls(), [`register x ${B}`, `unregister y ${B}`])
   assert.deepEqual(await distribution.list(), [C])
-  assert.ok(!('linksOf' in distribution))
+  assert.equal(distribution.linksOf, undefined)
 })
 
 test('a watcher that ends at once is an error with its reason, and the next try starts another', async (t) => {

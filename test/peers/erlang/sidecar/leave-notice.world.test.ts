@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { after, before, suite, type TestContext, test } from 'node:test'
 import { createAgent } from '../../../../agent/agent.ts'
-import { LEAVE } from '../../../../agent/distributions/adapter.ts'
+import { driverOf } from '../../../../agent/distributions/adapter.ts'
 import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
-import type { Distribution } from '../../../../agent/distributions/distribution.ts'
+import type { NodeDriver } from '../../../../agent/distributions/driver.ts'
 import { distributionOf } from '../../../../agent/distributions/member.ts'
 import { startMember } from '../../../../beam/member.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
@@ -31,7 +31,7 @@ for (const otp of releases) {
       return peer
     }
 
-    async function sidecar(t: TestContext, { node }: Peer): Promise<Distribution> {
+    async function sidecar(t: TestContext, { node }: Peer): Promise<NodeDriver> {
       const config = { mode: 'sidecar' as const, cookie, epmd: { port: epmd.port } }
       const distribution = createSidecar(config, { self: node, log, env: {} })
       t.after(() => distribution.close())
@@ -40,7 +40,7 @@ for (const otp of releases) {
     }
 
     /** Starts a mesh of nodes with an agent each. */
-    async function mesh(t: TestContext, count: number): Promise<{ peers: Peer[]; agents: Distribution[] }> {
+    async function mesh(t: TestContext, count: number): Promise<{ peers: Peer[]; agents: NodeDriver[] }> {
       const peers = await Promise.all(Array.from({ length: count }, () => start(t)))
       const agents = await Promise.all(peers.map((peer) => sidecar(t, peer)))
       for (const { node } of peers.slice(1)) await agents[0]?.connect(node, { signal })
@@ -57,38 +57,44 @@ for (const otp of releases) {
       )
     }
 
-    const leftOf = (agent: Distribution | undefined) => Object.keys(agent?.farewells?.() ?? {})
+    /** Waits until the nodes of which an agent has a leave notice are exactly these. */
+    async function hasNotices(agent: NodeDriver, nodes: readonly string[]): Promise<void> {
+      await until(`the leave notices of [${nodes.join()}] at ${agent.self}`, async () => {
+        const { leaveNotices } = await agent.report()
+        return Object.keys(leaveNotices).join() === nodes.join()
+      })
+    }
 
     test('sends no notice to erl_call, which would take it for its reply', async (t) => {
       const peer = await start(t)
       const agent = await sidecar(t, peer)
       assert.equal(await erlCall(peer, 'timer sleep [200]'), 'ok')
-      await agent.leave()
+      await agent.leave([], 'command')
       assert.equal(await erlCall(peer, 'timer sleep [200]'), 'ok')
     })
 
     test('sends a leave notice to all its peers, and to each that connects later', async (t) => {
       const { peers, agents } = await mesh(t, 3)
       const [a, b, c] = peers as [Peer, Peer, Peer]
-      const [ofA, ofB, ofC] = agents as [Distribution, Distribution, Distribution]
+      const [ofA, ofB, ofC] = agents as [NodeDriver, NodeDriver, NodeDriver]
       const later = await start(t)
       const ofLater = await sidecar(t, later)
-      await ofA.leave()
+      await ofA.leave([], 'command')
       await linked(a, 0)
-      await until('the leave notices', () => [ofB, ofC].every((agent) => leftOf(agent).join() === a.node))
+      for (const agent of [ofB, ofC]) await hasNotices(agent, [a.node])
       await linked(b, 1)
       await later.evaluate(`net_kernel:connect_node('${a.node}')`)
-      await until('the leave notice', () => leftOf(ofLater).join() === a.node)
+      await hasNotices(ofLater, [a.node])
       await linked(a, 0)
       await ofA.connect(c.node, { signal })
-      await until('its return', () => [ofB, ofC].every((agent) => leftOf(agent).length === 0))
+      for (const agent of [ofB, ofC]) await hasNotices(agent, [])
     })
 
     test('leaves again before `global` connects it to the others', async (t) => {
       const { peers, agents } = await mesh(t, 3)
       const [a, b, c] = peers as [Peer, Peer, Peer]
       await a.evaluate('persistent_term:put(watcher, whereis(rollcall_agent))')
-      await agents[0]?.leave()
+      await agents[0]?.leave([], 'command')
       await Promise.all([linked(a, 0), linked(b, 1), linked(c, 1)])
       // A late acknowledgement starts the process that leaves again. While it runs, the node leaves only after its next wait.
       await a.evaluate(`
@@ -105,9 +111,9 @@ for (const otp of releases) {
       const [a, b, c] = await Promise.all([start(t), start(t), start(t)])
       const [agent, ofB] = await Promise.all([sidecar(t, a), sidecar(t, b), sidecar(t, c)])
       await a.evaluate('persistent_term:put(watcher, whereis(rollcall_agent))')
-      await agent.leave()
+      await agent.leave([], 'command')
       await b.evaluate(`net_kernel:connect_node('${a.node}')`)
-      await until('the leave notice', () => leftOf(ofB).join() === a.node)
+      await hasNotices(ofB, [a.node])
       await linked(a, 0)
       // From now on the wait of the process that leaves never ends.
       await a.evaluate(`
@@ -130,7 +136,7 @@ for (const otp of releases) {
         }
       }
       async function leave(agent): Promise<void> {
-        await agent[LEAVE]([b.node], 'removal')
+        await agent.leave([b.node], 'removal')
         await linked(b, 0)
       }
       await runJob(leave)
@@ -148,7 +154,7 @@ for (const otp of releases) {
     test('keeps the connection of a node without an agent', async (t) => {
       const [a, b] = [await start(t), await start(t)]
       const agent = await sidecar(t, a)
-      await agent.leave()
+      await agent.leave([], 'command')
       await b.evaluate(`net_kernel:connect_node('${a.node}')`)
       await agent.list()
       await linked(a, 1)
@@ -158,14 +164,14 @@ for (const otp of releases) {
       const [a, b] = [await start(t), await start(t)]
       const [agent, other] = [await sidecar(t, a), await sidecar(t, b)]
       await agent.connect(b.node, { signal })
-      await agent.leave()
-      const life = agent.life?.()
+      await agent.leave([], 'command')
+      const life = agent.incarnation()
       await a.kill()
       await start(t, a.node)
       await until('the new node', async () => (await agent.list()).length === 0)
-      assert.notEqual(agent.life?.(), life)
+      assert.notEqual(agent.incarnation(), life)
       await b.evaluate(`net_kernel:connect_node('${a.node}')`)
-      await until('the notice to be withdrawn', () => leftOf(other).length === 0)
+      await hasNotices(other, [])
       assert.deepEqual(await agent.list(), [b.node])
     })
 
@@ -187,7 +193,7 @@ for (const otp of releases) {
         for (const peer of peers) await until('the first dial', () => isConnected(peer))
         await Promise.all(peers.map(({ evaluate }) => evaluate('global:sync()')))
         for (const leaver of agents) {
-          await leaver.leave([node])
+          await leaver.leave([node], 'command')
           await leaver.close()
         }
         await restarting.kill()
@@ -201,23 +207,23 @@ for (const otp of releases) {
       const a = await start(t)
       const agent = await sidecar(t, a)
       const member = await startMember({ name: `js${++names}@127.0.0.1`, cookie, epmd: { port: epmd.port }, env: {} })
-      const distribution = distributionOf(member)
+      const distribution = driverOf(distributionOf(member))
       const stop = new AbortController()
-      const changes = distribution.changes?.(stop.signal)[Symbol.asyncIterator]()
-      const first = changes?.next()
+      const changes = distribution.changes(stop.signal)[Symbol.asyncIterator]()
+      const first = changes.next()
       t.after(async () => {
         stop.abort()
-        await changes?.return?.()
+        await changes.return?.()
         await member.stop()
       })
       await agent.connect(member.name, { signal })
       await first
-      await agent.leave([member.name])
-      await until('the leave notice of the node', () => leftOf(distribution).join() === a.node)
+      await agent.leave([member.name], 'command')
+      await hasNotices(distribution, [a.node])
       await agent.connect(member.name, { signal })
-      await until('its return', () => leftOf(distribution).length === 0)
-      await distribution.leave()
-      await until('the leave notice of the member', () => leftOf(agent).join() === member.name)
+      await hasNotices(distribution, [])
+      await distribution.leave([], 'command')
+      await hasNotices(agent, [member.name])
     })
   })
 }

@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { promisify } from 'node:util'
 import { createAgent } from '../../../../agent/agent.ts'
-import type { Distribution } from '../../../../agent/distributions/distribution.ts'
-import { openDistribution } from '../../../../agent/run/open-driver.ts'
+import type { NodeDriver } from '../../../../agent/distributions/driver.ts'
+import { openDriver } from '../../../../agent/run/open-driver.ts'
 import type { AgentPlan } from '../../../../agent/state/agent-plan.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { CLI, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
@@ -157,7 +157,7 @@ async function startOnClock(t: TestContext, site: Omit<Site, 'directory'>) {
   const listen = `127.0.0.1:${await freePort()}`
   const config = parseConfig(configOf(site, listen), { file: 'test', env: {} })
   const [log, clock] = [createFakeLog(), createManualClock()]
-  const { distribution, idle } = watchCalls(await openDistribution(config, { self: site.self, log }))
+  const { distribution, idle } = watchCalls(await openDriver(config, { self: site.self, log }))
   const agent = createAgent(config, { log, clock, distribution })
   const messages: string[] = []
   for (const type of ['formed', 'not_formed'] as const) agent.on(type, ({ message }) => void messages.push(message))
@@ -178,16 +178,16 @@ async function startOnClock(t: TestContext, site: Omit<Site, 'directory'>) {
 }
 
 /** Returns the same distribution, and a function that waits until none of its calls is pending. */
-function watchCalls(real: Distribution): { distribution: Distribution; idle: () => Promise<void> } {
+function watchCalls(real: NodeDriver): { distribution: NodeDriver; idle: () => Promise<void> } {
   const calls = new Set<Promise<unknown>>()
   function watch<Value>(call: Promise<Value>): Promise<Value> {
     const done = call.finally(() => calls.delete(done))
     calls.add(done)
     return done
   }
-  const distribution: Distribution = {
+  const distribution: NodeDriver = {
     ...real,
-    list: () => watch(real.list()),
+    report: () => watch(real.report()),
     connect: (...given) => watch(real.connect(...given)),
     disconnect: (...given) => watch(real.disconnect(...given)),
   }

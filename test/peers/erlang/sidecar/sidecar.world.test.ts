@@ -8,7 +8,7 @@ import { createNode } from '../../../../beam/node.ts'
 import { call } from '../../../../beam/rpc.ts'
 import { type Clock, systemClock } from '../../../../runtime/clock.ts'
 import { createSidecar } from '../../../../agent/distributions/sidecar/sidecar.ts'
-import type { Distribution } from '../../../../agent/distributions/distribution.ts'
+import type { NodeDriver } from '../../../../agent/distributions/driver.ts'
 import type { BeamConfig } from '../../../../core/config/config.ts'
 import { type Epmd, type Peer, type PeerOptions, startElixir, startEpmd, startErl } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
@@ -46,7 +46,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     peer: { node: string },
     config: Partial<BeamConfig> = {},
     clock: Partial<Clock> = {},
-  ): Distribution {
+  ): NodeDriver {
     const settings: BeamConfig = { mode: 'sidecar', cookie, epmd: { port: epmd.port }, ...config }
     const distribution = createSidecar(settings, {
       self: peer.node,
@@ -146,7 +146,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
   test('reports each new and each lost connection, whichever side opened it', async (t) => {
     const [a, b, c] = (await start(t, 3)) as [Peer, Peer, Peer]
     await mesh([a, b])
-    const changes = sidecar(t, a).changes?.(signal)[Symbol.asyncIterator]()
+    const changes = sidecar(t, a).changes(signal)[Symbol.asyncIterator]()
     assert.deepEqual((await changes?.next())?.value, { node: a.node, up: true })
     assert.deepEqual((await changes?.next())?.value, { node: b.node, up: true })
     await c.evaluate(`net_kernel:connect_node('${a.node}')`)
@@ -160,8 +160,8 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const [a] = (await start(t, 1)) as [Peer]
     const distribution = sidecar(t, a)
     const stop = new AbortController()
-    const first = distribution.changes?.(stop.signal)[Symbol.asyncIterator]()
-    const second = distribution.changes?.(signal)[Symbol.asyncIterator]()
+    const first = distribution.changes(stop.signal)[Symbol.asyncIterator]()
+    const second = distribution.changes(signal)[Symbol.asyncIterator]()
     for (const changes of [first, second]) await changes?.next()
     const [stopped, closed] = [first?.next(), second?.next()]
     stop.abort()
@@ -210,7 +210,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const [a, b, c] = (await start(t, 3)) as [Peer, Peer, Peer]
     const [distribution, other] = [sidecar(t, a), sidecar(t, b)]
     await mesh([a, b, c])
-    await other.leave([a.node, c.node])
+    await other.leave([a.node, c.node], 'command')
     await untilFullMesh([a, c])
     // A peer that does not know of the leave connects to the node again.
     await mesh([a, b, c])
@@ -262,7 +262,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const [a, b, c] = (await start(t, 3)) as [Peer, Peer, Peer]
     await mesh([a, b, c])
     const distribution = sidecar(t, a)
-    await distribution.leave()
+    await distribution.leave([], 'command')
     await Promise.all([linked(a, []), untilFullMesh([b, c])])
     assert.deepEqual(await distribution.list(), [])
   })
@@ -279,7 +279,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
       await mesh([b, a])
       isBack = true
     }
-    await sidecar(t, a, {}, { sleep }).leave()
+    await sidecar(t, a, {}, { sleep }).leave([], 'command')
     assert.ok(isBack)
     assert.equal(await a.evaluate('nodes()'), '[]')
   })
@@ -290,7 +290,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     await mesh([a, b])
     const distribution = sidecar(t, hidden)
     await distribution.connect(a.node, { signal })
-    await distribution.leave()
+    await distribution.leave([], 'command')
     assert.deepEqual(await distribution.list(), [])
     await untilFullMesh([a, b])
   })
@@ -301,7 +301,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const distribution = sidecar(t, a)
     await distribution.connect(member.node, { signal })
     await distribution.connect(shell.node, { signal })
-    await distribution.leave([member.node, 'gone@127.0.0.1'])
+    await distribution.leave([member.node, 'gone@127.0.0.1'], 'command')
     assert.deepEqual(await distribution.list(), [shell.node])
   })
 
@@ -339,7 +339,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const [a, b] = (await start(t, 2)) as [Peer, Peer]
     await mesh([a, b])
     const distribution = sidecar(t, a)
-    const changes = distribution.changes?.(signal)[Symbol.asyncIterator]()
+    const changes = distribution.changes(signal)[Symbol.asyncIterator]()
     assert.deepEqual((await changes?.next())?.value, { node: a.node, up: true })
     assert.deepEqual((await changes?.next())?.value, { node: b.node, up: true })
     await a.kill()
@@ -366,8 +366,8 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     const firstLog = { ...quiet, warn: ({ code }) => void firstCodes.push(code) }
     const config: BeamConfig = { mode: 'sidecar', cookie, epmd: { port: epmd.port } }
     const [first, second] = [firstLog, log].map((own) => createSidecar(config, { self: a.node, log: own })) as [
-      Distribution,
-      Distribution,
+      NodeDriver,
+      NodeDriver,
     ]
     t.after(() => Promise.all([first.close(), second.close()]))
     await first.list()
@@ -399,7 +399,7 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
     assert.equal(await elixir.evaluate('Node.list()'), `[:"${b.node}"]`)
     await linked(b, [elixir])
     await Promise.all([elixir.evaluate(':global.sync()'), b.evaluate('global:sync()')])
-    const changes = distribution.changes?.(signal)[Symbol.asyncIterator]()
+    const changes = distribution.changes(signal)[Symbol.asyncIterator]()
     assert.deepEqual((await changes?.next())?.value, { node: elixir.node, up: true })
     assert.deepEqual((await changes?.next())?.value, { node: b.node, up: true })
     await distribution.disconnect(b.node, absent)
