@@ -4,9 +4,8 @@
 // sources list it. A planned removal is made only by the node's owner: see watcher-process.ts.
 //
 // When an operator removes a node, other controllers and agents still have it in its grace period, and would dial it.
-// So the node first sends them a leave notice, as its own agent would, which all versions understand. It also sends
-// `removed` to the controllers, and they forget it once it has no peer. The notice is withdrawn if the removal fails,
-// or when the node has joined again.
+// So the node first sends them a leave notice, as its own agent would. It also sends `removed` to the controllers, and
+// they forget it once it has no peer. The notice is withdrawn if the removal fails, or when the node has joined again.
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
 import type { NodeName } from '../../core/model/node-name.ts'

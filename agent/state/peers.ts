@@ -62,7 +62,7 @@ export interface PeerReport {
   address?: Readonly<HostPort>
 }
 
-/** Everything that an agent has to connect. A snapshot is one, and so is the status of an agent of any version. */
+/** Everything that an agent has to connect. A snapshot is one, and so is an agent's status. */
 export interface Roster {
   readonly peers: readonly PeerReport[]
   readonly unnamed?: readonly UnnamedAddress[] | undefined
