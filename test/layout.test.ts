@@ -9,7 +9,6 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const LAYERS = [['core'], ['runtime'], ['sources', 'clients', 'beam'], ['functions', 'agent'], ['cli']]
 // The protocol is an independent library. It may only use these modules of the core.
 const BEAM_NEEDS = [
-  'core/common/added.ts',
   'core/common/backoff.ts',
   'core/common/error.ts',
   'core/common/host-port.ts',
