@@ -4,7 +4,7 @@ import { RollcallError } from '../core/common/error.ts'
 import type { NodeName } from '../core/model/node-name.ts'
 import { plan } from '../core/plan/plan.ts'
 import type { Clock } from '../runtime/clock.ts'
-import { guardClock, guardLog } from '../runtime/guards.ts'
+import { guardLog, requireClock } from '../runtime/guards.ts'
 import type { Log } from '../runtime/log.ts'
 import { requireModernRuntime } from '../runtime/require-runtime.ts'
 import { driverOf } from './distributions/adapter.ts'
@@ -50,7 +50,7 @@ export interface AgentLoop {
 export function assembleLoop(initial: Config, seams: HostSeams): AgentLoop {
   requireModernRuntime('rollcall/agent')
   let config = initial
-  const clock = guardClock(seams.clock)
+  const clock = requireClock(seams.clock)
   const given = seams.driver ?? (seams.distribution && driverOf(seams.distribution))
   const role = roleOf(given === undefined ? isController(config) : given.kind === 'cluster')
   const names = (given?.kind === 'node' ? given.names : undefined) ?? nameRuleOf(config)

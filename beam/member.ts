@@ -5,7 +5,7 @@ import { createServer, isIP, isIPv6, type Server } from 'node:net'
 import { describeError, RollcallError } from '../core/common/error.ts'
 import { basenameOf, hostOf, type NodeName } from '../core/model/node-name.ts'
 import { requireModernRuntime } from '../runtime/require-runtime.ts'
-import { guardClock, guardLog } from '../runtime/guards.ts'
+import { guardLog, requireClock } from '../runtime/guards.ts'
 import type { Log } from '../runtime/log.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { emitEvent } from '../runtime/emit-event.ts'
@@ -161,7 +161,7 @@ export async function startMember(options: MemberOptions): Promise<MemberNode> {
   requireModernRuntime('rollcall/beam')
   const { name, hidden = true, stepTimeoutMs } = options
   const log = guardLog(options.log ?? SILENT)
-  const clock = guardClock(options.clock)
+  const clock = requireClock(options.clock)
   const ending = new AbortController()
   const self = createNode(name, { hidden })
   const listeners = new Set<(change: ConnectionChange) => void>()

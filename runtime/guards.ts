@@ -35,7 +35,7 @@ export function guardLog(given: EventLog): Log {
 }
 
 /** Returns the program's clock, or without one the system's. Throws `config` if it lacks a method. */
-export function guardClock(given: Clock | undefined): Clock {
+export function requireClock(given: Clock | undefined): Clock {
   const clock = given ?? systemClock
   requireMethods('clock', clock, ['now', 'random', 'sleep'])
   return clock

@@ -7,7 +7,7 @@ import { factOf, firstLine } from '../../core/common/excerpt.ts'
 import { parseJson } from '../../core/common/json.ts'
 import { SCOPE_ADVICE } from '../../core/config/scopes.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { guardClock } from '../../runtime/guards.ts'
+import { requireClock } from '../../runtime/guards.ts'
 import { type HttpResponse, jsonOf, refusal, send } from '../../runtime/http/request.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 
@@ -102,7 +102,7 @@ export function topologyUrl({ url, topology }: { url: string; topology: string }
 /** Creates a caller, which retries transient failures and honours `Retry-After`. */
 export function createCaller(options: CallerOptions): Caller {
   const { readToken, retries = RETRIES, timeoutMs = TIMEOUT_MS } = options
-  const clock = guardClock(options.clock)
+  const clock = requireClock(options.clock)
   // A browser's fetch fails if it is called as a method of another object.
   const fetchImpl: typeof fetch = options.fetch ?? ((...given) => fetch(...given))
   // The token is sent in a second header only after a proxy has replaced the first: many access logs redact

@@ -4,7 +4,7 @@
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { MAX_REGISTRATION_BYTES } from '../../core/api/limits.ts'
 import { backgroundClock } from '../../runtime/clock.ts'
-import { CONSOLE_LOG, guardClock, guardLog, logFailure } from '../../runtime/guards.ts'
+import { CONSOLE_LOG, guardLog, logFailure, requireClock } from '../../runtime/guards.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { createClient, type Registered, type Registration, type RequestOptions } from './client.ts'
@@ -53,7 +53,7 @@ export async function join(options: JoinOptions): Promise<Cluster> {
   const { onChange } = options
   const isLive = options.live === true
   const log = guardLog(options.log ?? CONSOLE_LOG)
-  const foreground = guardClock(options.clock)
+  const foreground = requireClock(options.clock)
   const clientOptions = clientOptionsOf(options)
   if (clientOptions === undefined) {
     log.warn({}, 'no url is set, so this service runs alone')
