@@ -4,14 +4,16 @@
 // Only 127.0.0.1 and ::1 count as local, because a service mesh forwards remote requests from 127.0.0.6. A web page could send requests through a name
 // that resolves to 127.0.0.1 (DNS rebinding), so the Host header must be loopback too. A server that is bound to loopback checks the Host of every
 // request that has no token.
-import { createServer, type IncomingMessage, type Server } from 'node:http'
-import type { HostPort } from '../../core/common/host-port.ts'
-import { describeError, type ErrorCode, type ErrorInfo, RollcallError } from '../../core/common/error.ts'
+import { createServer, type IncomingMessage } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { formatHostPort, type HostPort } from '../../core/common/host-port.ts'
+import { describeError, type ErrorInfo } from '../../core/common/error.ts'
 import { joinMessages } from '../../core/common/excerpt.ts'
 import { isLoopback, isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import { closeWith, createHttpServer, type AgentResponse, json, problem } from './respond.ts'
 import { METRICS_TYPE } from '../../runtime/exposition.ts'
+import { listenOn } from '../../runtime/listen.ts'
 import { describeMetrics } from '../status/metrics.ts'
 import type { StatusView } from '../status/view.ts'
 import type { Snapshot } from '../state/snapshot.ts'
@@ -29,6 +31,7 @@ interface HealthOptions {
 // The status page, and the files that it loads.
 const PAGE = /^\/(status\.\w+)?$/
 const ONE_NODE = '/readyz/'
+const SETTINGS = { host: 'agent.listen', port: 'agent.listen' }
 
 /**
  * Serves the status page, /healthz, /readyz, /readyz/sources, /readyz/NODE, /metrics and the reports of {@link reportsOf} on `host:port` until
@@ -83,13 +86,9 @@ export async function serveHealth(
   }
 
   const server = createHttpServer(respond)
-  await bind(server, listen)
-  const address = server.address()
-  const bound = typeof address === 'object' ? address?.port : port
-  return {
-    url: `http://${host.includes(':') ? `[${host}]` : host}:${bound}`,
-    closed: closeWith(server, signal),
-  }
+  await listenOn(server, { host, port }, SETTINGS)
+  const { port: bound } = server.address() as AddressInfo
+  return { url: `http://${formatHostPort({ host, port: bound })}`, closed: closeWith(server, signal) }
 }
 
 async function hasToken({ headers: { authorization = '' } }: IncomingMessage, token: string): Promise<boolean> {
@@ -114,31 +113,13 @@ function isLocal(request: IncomingMessage): boolean {
 /** Throws `port_in_use` or `listen` if no server could listen on `host:port` now. */
 export async function requireFree(listen: string): Promise<void> {
   const server = createServer()
-  await bind(server, listen)
+  await listenOn(server, addressIn(listen), SETTINGS)
   server.close()
 }
 
 function addressIn(listen: string): HostPort {
   const [, bracketed, plain = '', port] = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(listen) ?? []
   return { host: bracketed ?? plain, port: Number(port) }
-}
-
-const LISTEN_ADVICE: Readonly<Record<string, string>> = {
-  EADDRINUSE: 'Stop the program that uses the port, or set another port in agent.listen.',
-  EACCES: 'A port below 1024 needs a privilege, such as CAP_NET_BIND_SERVICE. Set another port in agent.listen.',
-}
-
-function bind(server: Server, listen: string): Promise<void> {
-  const { host, port } = addressIn(listen)
-  return new Promise((resolve, reject) => {
-    server.once('error', (cause: NodeJS.ErrnoException) => {
-      const code: ErrorCode = cause.code === 'EADDRINUSE' ? 'port_in_use' : 'listen'
-      const advice = LISTEN_ADVICE[cause.code ?? ''] ?? 'Set agent.listen to an address of this machine.'
-      reject(new RollcallError(code, `Cannot listen on ${listen} (${cause.code}). ${advice}`, { cause }))
-    })
-    // Without a host, Node listens on `::` too, but falls back to 0.0.0.0 if the kernel has no IPv6.
-    server.listen(port, host === '::' ? undefined : host, resolve)
-  })
 }
 
 /** The response of /readyz. */

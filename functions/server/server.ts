@@ -2,12 +2,12 @@
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { createAdaptorServer } from '@hono/node-server'
-import { RollcallError } from '../../core/common/error.ts'
-import { formatHostPort, type HostPort } from '../../core/common/host-port.ts'
+import { formatHostPort } from '../../core/common/host-port.ts'
 import type { FunctionConfig } from '../../core/config/function-config.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
 import { requireModernRuntime } from '../../runtime/require-runtime.ts'
 import { guardLog } from '../../runtime/guards.ts'
+import { listenOn } from '../../runtime/listen.ts'
 import type { Log } from '../../runtime/log.ts'
 import { createSqliteStores, type SqliteStores } from '../stores/sqlite.ts'
 import { createReloadableApp, type ReloadableApp } from './reloadable-app.ts'
@@ -46,10 +46,6 @@ const SWEEP_MS = 50
 // Longer than a proxy keeps an idle connection: most for a minute, and Caddy for two. Otherwise a request may arrive
 // while the server closes it, and the caller gets a 502. By default Node closes it after 5 s.
 const KEEP_ALIVE_MS = 135_000
-const LISTEN_ADVICE: Readonly<Record<string, string>> = {
-  EADDRINUSE: 'Stop the program that uses it, or choose another --port.',
-  EACCES: 'A port below 1024 needs a privilege, such as CAP_NET_BIND_SERVICE. Choose another --port.',
-}
 
 /** Starts the server. It throws as `serve` of functions/node.ts. */
 export async function startServer(options: ServeOptions): Promise<ReloadableServer> {
@@ -80,7 +76,7 @@ async function start(options: ServeOptions, sqlite: SqliteStores): Promise<Reloa
     serverOptions,
   }) as Server
   serveWebSockets(server, app.current, log)
-  await listen(server, { port, host })
+  await listenOn(server, { host, port }, { host: '--host', port: '--port' })
   const { port: bound } = server.address() as AddressInfo
   const url = `http://${formatHostPort({ host, port: bound })}`
   log.info({ url, topologies: Object.keys(config.topologies) }, 'serving')
@@ -94,17 +90,6 @@ async function start(options: ServeOptions, sqlite: SqliteStores): Promise<Reloa
       sqlite.close()
     },
   }
-}
-
-function listen(server: Server, { port, host }: HostPort): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once('error', (cause: NodeJS.ErrnoException) => {
-      const advice = LISTEN_ADVICE[cause.code ?? ''] ?? 'Check that --host is an address of this machine.'
-      const message = `Cannot listen on port ${port} of ${host} (${cause.code}). ${advice}`
-      reject(new RollcallError(cause.code === 'EADDRINUSE' ? 'port_in_use' : 'listen', message, { cause }))
-    })
-    server.listen(port, host, resolve)
-  })
 }
 
 async function close(server: Server): Promise<void> {

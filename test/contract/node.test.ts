@@ -113,7 +113,7 @@ describe('serve', () => {
     const { port } = other.address() as AddressInfo
     await assert.rejects(serve({ config: open, log, port }), {
       code: 'port_in_use',
-      message: new RegExp(`port ${port} `),
+      message: new RegExp(`:${port} .*--port`),
     })
     other.close()
     await once(other, 'close')
