@@ -8,6 +8,7 @@ import { describeError, RollcallError } from '../core/common/error.ts'
 import type { NodeName } from '../core/model/node-name.ts'
 import { matches } from '../core/common/glob.ts'
 import type { Log } from '../runtime/log.ts'
+import { untilAborted } from '../runtime/with-timeout.ts'
 import { createAcceptor, type Incoming } from './acceptor.ts'
 import { type Connection, type ConnectionOptions, runConnection } from './connection.ts'
 import { type DialOptions, dial } from './dial.ts'
@@ -243,17 +244,5 @@ export function createLinks(options: LinksOptions): Links {
       acceptor.dropAll(reason)
       for (const connection of up.values()) connection.close({ lingers: true })
     },
-  }
-}
-
-/** Waits for the promise until the signal aborts. The dial goes on, because others may wait for it too. */
-async function untilAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  const aborted = Promise.withResolvers<never>()
-  const onAbort = () => aborted.reject(signal.reason)
-  signal.addEventListener('abort', onAbort)
-  try {
-    return await Promise.race([promise, aborted.promise])
-  } finally {
-    signal.removeEventListener('abort', onAbort)
   }
 }

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { parseJson } from '../core/common/json.ts'
 
 /** A process that the demo has started. */
 export interface Program {
@@ -48,7 +49,8 @@ export function startProgram(args: readonly string[], { onLog, file, env }: Demo
     lastLine = code === 'ENOENT' ? `${program} is not in the PATH` : message
   })
   createInterface({ input: child.stderr }).on('line', (line) => {
-    const entry = parseLog(line)
+    // Config errors and crashes are printed as text, and a kill may truncate a line.
+    const entry = parseJson(line) as Record<string, unknown> | undefined
     lastLine = typeof entry?.['msg'] === 'string' ? entry['msg'] : line
     if (entry !== undefined) onLog?.(entry)
   })
@@ -80,14 +82,5 @@ export function startProgram(args: readonly string[], { onLog, file, env }: Demo
       await Promise.race([ended, setTimeout(STOP_TIMEOUT_MS, undefined, { ref: false }).then(kill)])
       await ended
     },
-  }
-}
-
-/** Undefined if the line is not JSON: config errors and crashes are printed as text, and a kill may truncate a line. */
-function parseLog(line: string): Record<string, unknown> | undefined {
-  try {
-    return JSON.parse(line)
-  } catch {
-    return undefined
   }
 }

@@ -80,6 +80,19 @@ function errorOf(signal: AbortSignal, { ms, expected }: DeadlineOptions): unknow
   return new RollcallError('aborted', `Stopped waiting for ${expected}: the agent is stopping.`)
 }
 
+/** Settles as `work` does, or rejects with the signal's reason when that aborts. The work goes on. */
+export async function untilAborted<Result>(work: Promise<Result>, signal: AbortSignal): Promise<Result> {
+  const { promise: aborted, reject } = Promise.withResolvers<never>()
+  const abort = () => reject(signal.reason)
+  signal.addEventListener('abort', abort)
+  if (signal.aborted) abort()
+  try {
+    return await Promise.race([work, aborted])
+  } finally {
+    signal.removeEventListener('abort', abort)
+  }
+}
+
 /** Resolves in a later turn of the event loop, after the requests that have arrived so far. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve))

@@ -5,7 +5,8 @@
 // when Cloudflare has room for it.
 import { Duplex } from 'node:stream'
 import { RollcallError } from '../../core/common/error.ts'
-import type { Endpoint, OpenSocket } from '../../beam/open-socket.ts'
+import { formatHostPort } from '../../core/common/host-port.ts'
+import type { OpenSocket } from '../../beam/open-socket.ts'
 import { causeOf, established } from '../../beam/socket.ts'
 
 /** The parts of a Worker's socket that are used here: https://developers.cloudflare.com/workers/runtime-apis/tcp-sockets/#socket */
@@ -80,7 +81,7 @@ export function createSocketOpener(network: NetworkBinding): OpenSocket {
     return new Promise((resolve, reject) => {
       function start(): void {
         signal?.removeEventListener('abort', cancel)
-        const { stream, settled } = streamOf(async () => await network.connect(addressOf(endpoint)))
+        const { stream, settled } = streamOf(async () => await network.connect(formatHostPort(endpoint)))
         void settled.then(release)
         established(stream, 'connect', wait).then(() => resolve(stream), reject)
       }
@@ -96,10 +97,6 @@ export function createSocketOpener(network: NetworkBinding): OpenSocket {
       startNext()
     })
   }
-}
-
-function addressOf({ host, port }: Endpoint): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
 /**

@@ -2,6 +2,7 @@
 import { connect, type NetConnectOpts } from 'node:net'
 import { resolve } from 'node:path'
 import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
+import { parseJson } from '../../core/common/json.ts'
 
 /** What a running agent does on request. */
 export type ControlCommand = 'leave' | 'discover' | 'pause' | 'resume' | 'reload' | 'remove'
@@ -44,7 +45,7 @@ export async function sendCommand(path: string, command: ControlCommand, node?: 
   if (status === undefined) {
     throw unreachable(path, command, response === '' ? 'connection closed' : 'the response is not HTTP')
   }
-  const document = parse(text)
+  const document = parseJson(text) ?? {}
   if (status === '200') return document
   const { code = `${command}_failed`, detail = `It responded with HTTP ${status}: ${text}` } = document as Problem
   const action = node === undefined ? command : `${command} the node`
@@ -68,14 +69,6 @@ function unreachable(path: string, command: ControlCommand, reason: string, caus
     reason === 'EACCES' ? "Run this command as the agent's user." : 'Check that the socket belongs to a rollcall agent.'
   const message = `Cannot send ${command} to the agent at ${path} (${reason}). ${advice}`
   return new RollcallError('agent_unreachable', message, { cause })
-}
-
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return {} // the text itself is shown
-  }
 }
 
 /** Sends a POST and returns the raw response. It uses a plain socket, because loading `node:http` takes longer than the request. */

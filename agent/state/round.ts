@@ -2,6 +2,7 @@
 // disconnect. The round withholds what must not be applied: everything while the agent is paused, and removals that rest only on old responses
 // (observations.ts). It only starts dials and disconnects and never waits for them, so a peer that hangs delays no other.
 import { describeError } from '../../core/common/error.ts'
+import { reportsOf } from '../../core/plan/next-request.ts'
 import type { Plan, PlanInput, PlanTopology } from '../../core/plan/types.ts'
 import { forgetEarlierIncarnations } from './boot-rules.ts'
 import { emitConnectionChanges, listConnections } from './connections.ts'
@@ -97,7 +98,7 @@ function applyPlan(state: AgentState, { plan, input }: RoundIn<'planned'>, turn:
 
 /** Whether every source has responded or failed at least once before the last plan. */
 export function hasRun({ plan }: Readonly<AgentState>): boolean {
-  return plan !== undefined && sourceReports(plan).every(({ outcome }) => outcome !== undefined)
+  return plan !== undefined && reportsOf(plan).every(({ outcome }) => outcome !== undefined)
 }
 
 /**
@@ -147,12 +148,6 @@ function plannedMembers({ observations }: AgentState, plan: Plan): PlannedMember
   const { state } = plan
   const members = { known: new Set(membersOf(state)), listed: listedNodes(state), addresses: addressesIn(state) }
   if (observations.pending.length > 0) return { ...members, sources: 'pending' }
-  const hasFailed = sourceReports(plan).some(
-    ({ outcome, staleSince }) => outcome === 'failed' && staleSince === undefined,
-  )
+  const hasFailed = reportsOf(plan).some(({ outcome, staleSince }) => outcome === 'failed' && staleSince === undefined)
   return { ...members, sources: hasFailed ? 'failed' : 'answered' }
-}
-
-function sourceReports({ topologies }: Plan): Plan['topologies'][string]['sources'][string][] {
-  return Object.values(topologies).flatMap(({ sources }) => Object.values(sources))
 }

@@ -2,9 +2,9 @@
 import { durationProblem, parseDuration } from '../../core/schema/duration.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { listNames } from '../../core/common/excerpt.ts'
-import type { Member, Observation } from '../../core/model/member.ts'
+import { type Member, type Observation, withNotices } from '../../core/model/member.ts'
 import { isErlangName } from '../../core/model/node-name.ts'
-import { type Notice, noticesOf, remarksOf } from '../../core/model/notice.ts'
+import type { Notice } from '../../core/model/notice.ts'
 import { parseConfigForSources } from '../../agent/config/read.ts'
 import { querySources } from '../shared/query-sources.ts'
 import { type CommonOptions, chooseTopology, loadConfig } from '../shared/load-config.ts'
@@ -26,18 +26,11 @@ export async function look(options: CommonOptions & { for: string }, topology?: 
     log,
     listenMs,
   })
-  if (options.json) printJson({ topology: name, observations: observations.map(withNotices) })
+  const checked = observations.map((each) => withNotices(each, checkNames(each)))
+  if (options.json) printJson({ topology: name, observations: checked })
   else printLines(observations.length === 0 ? [`${name} has no sources`] : observations.flatMap(describeObservation))
   if (observations.some(({ outcome }) => outcome === 'failed')) return 1
   return observations.length > 0 && observations.every(({ members }) => members?.length === 0) ? 3 : 0
-}
-
-function withNotices(observation: Observation): Observation {
-  if (observation.outcome === 'failed') return observation
-  return {
-    ...observation,
-    ...remarksOf([...noticesOf(observation, observation.members.length), ...checkNames(observation)]),
-  }
 }
 
 /** Warns about the names that no Erlang node can have. They are still listed, because another distribution may use them. */

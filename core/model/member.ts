@@ -4,7 +4,7 @@
 import type { ErrorInfo } from '../common/error.ts'
 import type { HostPort } from '../common/host-port.ts'
 import type { NodeName } from './node-name.ts'
-import type { Remarks } from './notice.ts'
+import { type Notice, noticesOf, type Remarks, remarksOf } from './notice.ts'
 
 /** One node as a source lists it. `id` distinguishes incarnations (restarts) of a node with the same name. */
 export interface Member {
@@ -94,4 +94,10 @@ function indexFor(members: readonly Member[], node: NodeName): number {
     else to = middle
   }
   return from
+}
+
+/** Adds notices to those of a response. A failure has none. */
+export function withNotices(observation: Observation, added: readonly Notice[]): Observation {
+  if (observation.outcome === 'failed') return observation
+  return { ...observation, ...remarksOf([...noticesOf(observation, observation.members.length), ...added]) }
 }

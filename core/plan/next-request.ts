@@ -71,6 +71,7 @@ function needsPolling(plan: Plan, { topology, isPolled, hasRegistry }: PlanHost)
   return reports.some(({ doubted }) => doubted)
 }
 
-function reportsOf({ topologies }: Plan): SourceReport[] {
+/** The reports of all sources in a plan. */
+export function reportsOf({ topologies }: Plan): SourceReport[] {
   return Object.values(topologies).flatMap(({ sources }) => Object.values(sources))
 }

@@ -6,7 +6,7 @@ import { type AwsOptions, isRegion } from '../../core/sources/aws.ts'
 import { readBody } from '../../runtime/http/body.ts'
 import { networkError, proxyOf, viaProxy } from '../../runtime/http/failure.ts'
 import type { SourceContext } from '../source.ts'
-import { isTimedOut, withTimeout } from '../../runtime/with-timeout.ts'
+import { isTimedOut, untilAborted, withTimeout } from '../../runtime/with-timeout.ts'
 import { type MetadataEnvironment, openMetadata } from './metadata.ts'
 import { explainAwsError } from './errors.ts'
 
@@ -92,6 +92,7 @@ export function createAwsService<Client extends AwsClient>(given: AwsServiceOpti
       signal.throwIfAborted()
       region ??= await regionOf(options, env, context)
       client ??= await createClient(region, options, context)
+      // The SDK ignores the signal while it looks for credentials.
       return await untilAborted(
         send(client, { abortSignal: signal }, () => via),
         signal,
@@ -203,19 +204,6 @@ function createRequestHandler({ fetch, timeoutMs, onRequest }: HandlerOptions): 
 function isConnectionClosed(error: unknown): boolean {
   const { code = '' } = ((error as Error).cause ?? error) as { code?: string }
   return /^(ECONNRESET|EPIPE|UND_ERR_SOCKET)$/.test(code)
-}
-
-/** Waits for `work` until the signal aborts. The SDK ignores the signal while it looks for credentials. */
-async function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  const { promise: aborted, reject } = Promise.withResolvers<never>()
-  const abort = () => reject(signal.reason)
-  signal.addEventListener('abort', abort, { once: true })
-  if (signal.aborted) abort()
-  try {
-    return await Promise.race([work, aborted])
-  } finally {
-    signal.removeEventListener('abort', abort)
-  }
 }
 
 function abortError(signal: AbortSignal, timedOut: string): unknown {

@@ -4,9 +4,9 @@
 import { type FunctionOptions, functionOptionsSchema } from '../../../core/sources/function.ts'
 import { describeError } from '../../../core/common/error.ts'
 import { factOf } from '../../../core/common/excerpt.ts'
-import { type Member, memberNamed, type Observation } from '../../../core/model/member.ts'
+import { type Member, memberNamed, type Observation, withNotices } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
-import { type Notice, noticesOf, remarksOf, upstreamNotice } from '../../../core/model/notice.ts'
+import { remarksOf, upstreamNotice } from '../../../core/model/notice.ts'
 import {
   type Asked,
   type Client,
@@ -251,7 +251,8 @@ async function* follow({ client, lease, reporter, context, clock, read }: Functi
       const hasChanged = listing.revision !== revision
       revision = listing.revision
       if (hasChanged) needsFastPoll(observation)
-      yield withNotice(observation, lease?.notice())
+      const notice = lease?.notice()
+      yield notice === undefined ? observation : withNotices(observation, [notice])
       const tookMs = Math.max(0, clock.now() - startedAt)
       if (hasChanged) await limit(signal)
       else if (wasInterrupted) continue
@@ -266,11 +267,6 @@ async function* follow({ client, lease, reporter, context, clock, read }: Functi
     done.abort()
     await background
   }
-}
-
-function withNotice(observation: Observation, notice: Notice | undefined): Observation {
-  if (notice === undefined || observation.outcome === 'failed') return observation
-  return { ...observation, ...remarksOf([...noticesOf(observation, observation.members.length), notice]) }
 }
 
 /**

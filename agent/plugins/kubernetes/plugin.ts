@@ -1,8 +1,7 @@
 // The `kubernetes` source. This file has the retry loop around reflector.ts, and falls back to polling if RBAC allows `list` but not `watch`.
 // `core/sources/kubernetes-members.ts` maps objects to members.
 import { describeError, RollcallError } from '../../../core/common/error.ts'
-import { type Notice, noticesOf, remarksOf } from '../../../core/model/notice.ts'
-import type { Observation } from '../../../core/model/member.ts'
+import { type Observation, withNotices } from '../../../core/model/member.ts'
 import { isOlderVersion, type KubernetesOptions, kubernetesOptionsSchema } from '../../../core/sources/kubernetes.ts'
 import { ownFamily } from '../../../core/sources/family.ts'
 import { basenameFor } from '../../../sources/shared/basename.ts'
@@ -75,8 +74,7 @@ export function createKubernetesPlugin(seams: KubernetesSeams = {}): SourcePlugi
         // `rollcall look` should show the RBAC error that an agent's watch would get.
         const refusal = context.listenOnly && options.watch ? await tryWatch(reflector, resourceVersion) : undefined
         if (refusal === undefined) return found
-        const warning: Notice = { kind: 'warning', code: REFUSED, message: refusal }
-        return { ...found, ...remarksOf([...noticesOf(found, found.members.length), warning]) }
+        return withNotices(found, [{ kind: 'warning', code: REFUSED, message: refusal }])
       } finally {
         reflector.api.close()
       }
