@@ -7,41 +7,55 @@ import { decodeUtf8 } from './utf8.ts'
 /** What a PEM file must contain. */
 export type PemKind = 'certificate' | 'key'
 
-/** The text of a PEM file, or why TLS cannot use it. `problem` follows the name of the file. */
-type PemResult = { readonly pem: string } | { readonly problem: string }
+/** Makes the error for a file that cannot be used. */
+type Fail = (message: string, cause?: unknown) => RollcallError
 
 const BLOCK = /^-----BEGIN ([A-Z\d ]+)-----[ \t]*\n(?:(?!-----).*\n)*-----END \1-----[ \t]*$/gm
 // A BEGIN or END line that is not commented out.
 const BOUNDARY = /^[^#\n]*-----(BEGIN|END) /m
+const CA_ADVICE = "Set caFile to a file with the server's CA certificate."
 const NOT_TEXT = 'is not UTF-8 text. Save it as PEM in UTF-8, or convert a DER file with openssl.'
 
 // A CA file is read for every request, and checking a bundle of public CAs takes tens of milliseconds.
 const lastValid = new Map<string, string>()
 
-/** Reads a file with certificates or a private key. An empty file means none. Throws `tls_file` if the file cannot be read or used. */
+/**
+ * Reads a file with certificates or a private key. An empty file means none. Throws `tls_file` if the file cannot be
+ * read or used.
+ */
 export async function readPem(file: string | undefined, kind: PemKind): Promise<string | undefined> {
   if (file === undefined) return undefined
+  const fail: Fail = (message, cause) => new RollcallError('tls_file', message, { cause })
+  const pem = await readText(file, fail)
+  return pem === '' ? pem : requireUsable(pem, { file, kind, fail })
+}
+
+/**
+ * Reads the certificates of a CA. Throws `ca_unreadable` if the file cannot be read, or has a damaged certificate or
+ * none. With an empty CA, TLS would trust the public CAs instead.
+ */
+export async function readCa(file: string): Promise<string> {
+  const fail: Fail = (message, cause) => new RollcallError('ca_unreadable', `${message} ${CA_ADVICE}`, { cause })
+  return requireUsable(await readText(file, fail), { file, kind: 'certificate', fail })
+}
+
+async function readText(file: string, fail: Fail): Promise<string> {
   // An import would stop a bundle of `rollcall/functions` for a browser.
   const { readFile } = process.getBuiltinModule('node:fs/promises')
   const bytes = await readFile(file).catch((cause: NodeJS.ErrnoException) => {
-    throw new RollcallError('tls_file', `Cannot read the PEM file ${file} (${cause.code}).`, { cause })
+    throw fail(`Cannot read the PEM file ${file} (${cause.code}).`, cause)
   })
-  if (bytes.length === 0) return ''
-  const result = checkPem(bytes, { file, kind })
-  if ('pem' in result) return result.pem
-  throw new RollcallError('tls_file', `${file} ${result.problem}`)
+  const text = decodeUtf8(bytes)
+  if (text === undefined) throw fail(`${file} ${NOT_TEXT}`)
+  return text
 }
 
-/** Checks that the content of a file has a key, or certificates, and that TLS can use all of them. */
-export function checkPem(bytes: Uint8Array, { file, kind }: { file: string; kind: PemKind }): PemResult {
-  const pem = decodeUtf8(bytes)
-  if (pem === undefined) return { problem: NOT_TEXT }
+function requireUsable(pem: string, { file, kind, fail }: { file: string; kind: PemKind; fail: Fail }): string {
   const use = `${kind} ${file}`
-  if (lastValid.get(use) === pem) return { pem }
-  const problem = findProblem(pem, kind)
-  if (problem !== undefined) return { problem }
+  const problem = lastValid.get(use) === pem ? undefined : findProblem(pem, kind)
+  if (problem !== undefined) throw fail(`${file} ${problem}`)
   lastValid.set(use, pem)
-  return { pem }
+  return pem
 }
 
 function findProblem(pem: string, kind: PemKind): string | undefined {

@@ -117,7 +117,7 @@ const PLUGIN_NEEDS = [
   'beam/etf/term.ts',
   'runtime/clock.ts',
   'runtime/http/body.ts',
-  'runtime/http/ca.ts',
+  'runtime/pem-file.ts',
   'runtime/http/failure.ts',
   'runtime/http/node-fetch.ts',
   'runtime/stream.ts',

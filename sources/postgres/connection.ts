@@ -7,9 +7,8 @@ import { AnyCodeError, RollcallError } from '../../core/common/error.ts'
 import { firstLine, joinMessages } from '../../core/common/excerpt.ts'
 import { redact, secretsInUrl } from '../../core/schema/redact.ts'
 import { findUrlProblem, type PostgresOptions, type PostgresServer, serversOf } from '../../core/sources/postgres.ts'
-import { readCa } from '../../runtime/http/ca.ts'
 import { networkError } from '../../runtime/http/failure.ts'
-import { readPem } from '../../runtime/pem-file.ts'
+import { readCa, readPem } from '../../runtime/pem-file.ts'
 import { loadPostgres } from '../optional/postgres.ts'
 
 /** An open connection to a server that accepts writes. */

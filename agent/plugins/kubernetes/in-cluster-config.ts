@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { RollcallError } from '../../../core/common/error.ts'
 import type { KubernetesOptions } from '../../../core/sources/kubernetes.ts'
-import { readCa } from '../../../runtime/http/ca.ts'
+import { readCa } from '../../../runtime/pem-file.ts'
 import { readTokenFile, readValue } from '../../../runtime/value-file.ts'
 
 /** Where a pod finds the API server of its cluster and the credentials for it. */
