@@ -66,16 +66,6 @@ export function nodeParam(c: RequestContext): NodeName {
   throw problem('bad_node', 'Invalid node name in the path. Use a name like app@10.0.0.1.')
 }
 
-/** Keeps the process alive until a query has ended. Otherwise a Worker would cancel it with the request. */
-export function keepAlive(c: RequestContext, query: Promise<void>): void {
-  if (c.env?.waitUntil) return c.env.waitUntil(query)
-  try {
-    c.executionCtx.waitUntil(query)
-  } catch {
-    // Hono throws if the host has no execution context. Such a host keeps running.
-  }
-}
-
 // A value may be quoted and have parameters.
 const RETURN = /(?:^|,)\s*return\s*=\s*("?)(\w+)\1\s*(?:[;,]|$)/i
 

@@ -6,7 +6,7 @@ import type { CachedSource } from '../cache/cached-source.ts'
 import { DEADLINE_MS, type WaitingRequest } from '../cache/deadline.ts'
 import { sharedRegistryOf } from '../cache/shared-registry.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
-import { keepAlive, type RequestContext } from './context.ts'
+import type { RequestContext } from './context.ts'
 import type { PlanRequest } from './plan-request.ts'
 
 /** The parts of the app that a refresh uses. */
@@ -55,7 +55,7 @@ async function rereadRegistry(c: RequestContext, cache: TopologyCache): Promise<
   const source = sharedRegistryOf(cache)
   // A plan with a failed source lets no node start alone, and the backoff applies.
   if (source === undefined || source.last()?.outcome === 'failed') return undefined
-  const waitUntil = (query: Promise<void>) => keepAlive(c, query)
+  const waitUntil = (query: Promise<void>) => c.env?.waitUntil?.(query)
   const reading = source.requery(waitUntil).then(() => true)
   // The other sources need not wait for the registry.
   for (const each of cache.sources) void each.due(waitUntil)

@@ -1,6 +1,6 @@
 // What a program gets from `createApp`: a `fetch` handler. It shows nothing of Hono, so the program may have any
 // version of that, or another framework.
-import type { ExecutionContext, Hono } from 'hono'
+import type { Hono } from 'hono'
 import { waitAtMost } from '../../runtime/with-timeout.ts'
 import type { Bindings } from '../api/context.ts'
 import { DEADLINE_MS } from '../cache/deadline.ts'
@@ -8,14 +8,10 @@ import { DEADLINE_MS } from '../cache/deadline.ts'
 /** A discovery function, for any host or framework that takes a `fetch` handler. */
 export interface DiscoveryApp {
   /**
-   * Serves a request. `env` may have {@link Bindings}. On Cloudflare Workers, `execution` lets the query of a slow source
-   * continue after the response. Without it, the response waits for that query.
+   * Serves a request. `env` may have {@link Bindings}. On Cloudflare Workers, `execution` lets the query of a slow
+   * source continue after the response. Without it, the response waits for that query.
    */
-  readonly fetch: (request: Request, env?: unknown, execution?: Execution) => Promise<Response>
-}
-
-interface Execution {
-  waitUntil(query: Promise<unknown>): void
+  readonly fetch: (request: Request, env?: unknown, execution?: Bindings) => Promise<Response>
 }
 
 type App = Hono<{ Bindings: Bindings }>
@@ -26,7 +22,7 @@ export function discoveryAppOf(app: App): DiscoveryApp {
   return {
     async fetch(request, env, execution) {
       if (isWorker && execution === undefined) return await fetchAndFinishQueries(app, request)
-      return await app.fetch(request, env as Bindings, execution as ExecutionContext)
+      return await app.fetch(request, execution ?? (env as Bindings))
     },
   }
 }
