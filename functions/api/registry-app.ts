@@ -9,7 +9,6 @@ import type { RouteHandler } from './middleware.ts'
 import type { SourceLoaders } from '../cache/cached-source.ts'
 import { waitAtMost } from '../../runtime/with-timeout.ts'
 import { DEADLINE_MS } from '../cache/deadline.ts'
-import type { SavedState } from '../cache/saved-state.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import { problem } from '../http/problem.ts'
 import { createChangeLog } from '../cache/change-log.ts'
@@ -22,22 +21,7 @@ import { matchesEtag } from '../cache/snapshot.ts'
 import { createWaiters, type Waiters } from '../cache/long-poll.ts'
 
 /** What app.ts needs for registries, long polling and forwarding. */
-export interface RegistryApp {
-  /** Returns the loader of a topology's registry, if the topology has one. Throws `config` if this host cannot store its leases. */
-  loadersFor(topology: string, config: TopologyConfig): SourceLoaders
-  /** Waits for a new revision, for at most `?wait=`. If long polling is unavailable, returns a header that says so. */
-  waitForChange(c: RequestContext, cache: TopologyCache): Promise<object | undefined>
-  /** The times of each registered node, if the topology has a registry. */
-  leasesOf(cache: TopologyCache): Registry['leases'] | undefined
-  /** The topology's registry, if it has one. */
-  readonly registryOf: (cache: TopologyCache) => Registry | undefined
-  /** The number of open long polls. */
-  waitingFor(cache: TopologyCache): number
-  /** Forwards the request to the topology's owner. Returns undefined if this app serves the topology itself. */
-  forward(c: RequestContext, topology: string): Promise<Response> | undefined
-  /** Adds the routes with which nodes register, open a socket and leave. */
-  addRoutes(parts: RouteParts): void
-}
+export type RegistryApp = ReturnType<typeof createRegistryApp>
 
 interface RouteParts extends Omit<RegistryParts, 'registries' | 'changeLogs' | 'context' | 'sockets'> {
   addRoute: (method: string, path: string, handle: RouteHandler) => void
@@ -60,19 +44,14 @@ export interface RegistryAppOptions {
   ownerOf?: ((topology: string, config: TopologyConfig) => Owner | undefined) | undefined
 }
 
-/** What only rollcall's own hosts provide. */
-interface HostParts {
+interface RegistryAppParts extends RegistryAppOptions, Pick<RegistryContext, 'context' | 'saved'> {
   readonly registryOf?: typeof createRegistry | undefined
-  readonly saved?: SavedState | undefined
   readonly sockets?: Sockets | undefined
 }
 
 /** Creates the part of an app for registries, owners and long polling. */
-export function createRegistryApp(
-  { stores = {}, longPoll, ownerOf }: RegistryAppOptions,
-  context: RegistryContext['context'],
-  { registryOf = createRegistry, saved, sockets }: HostParts = {},
-): RegistryApp {
+export function createRegistryApp(options: RegistryAppParts) {
+  const { stores = {}, longPoll, ownerOf, context, registryOf = createRegistry, saved, sockets } = options
   const registries = new Map<string, Registry>()
   const owners = new Map<string, Owner>()
   const waiters = new Map<TopologyCache, Waiters>()
@@ -84,19 +63,21 @@ export function createRegistryApp(
   }
 
   return {
-    loadersFor(topology, config) {
+    /** The loader of a topology's registry, if it has one. Throws `config` if this host cannot store its leases. */
+    loadersFor(topology: string, config: TopologyConfig): SourceLoaders {
       const registry = registryOf({ topology, config, stores, context, saved })
       const owner = ownerOf?.(topology, config)
       if (owner !== undefined) owners.set(topology, owner)
       if (registry === undefined) return {}
-      if (config.sources.some(({ kind, options }) => kind === 'registry' && options.store === undefined)) {
+      if (config.sources.some((source) => source.kind === 'registry' && source.options.store === undefined)) {
         context.log.warn({ type: 'store_in_memory', topology }, IN_MEMORY)
       }
       registries.set(topology, registry)
       return { registry: async () => registry.source }
     },
 
-    async waitForChange(c, cache) {
+    /** Waits for a new revision, for at most `?wait=`. Without long polling, returns a header that says so. */
+    async waitForChange(c: RequestContext, cache: TopologyCache): Promise<object | undefined> {
       const wait = c.req.query('wait')
       if (wait === undefined) return undefined
       const ms = parseDuration(wait)
@@ -104,21 +85,22 @@ export function createRegistryApp(
       if (longPoll === undefined) return NO_WAIT_HEADERS
       const snapshot = cache.snapshot()
       if (snapshot === undefined || !matchesEtag(snapshot.etag, c.req.header('if-none-match'))) return undefined
-      const options = { ms: Math.min(ms, MAX_WAIT_MS), signal: c.req.raw.signal }
-      const changed = waitersOf(cache, longPoll).wait(snapshot, options)
+      const limit = { ms: Math.min(ms, MAX_WAIT_MS), signal: c.req.raw.signal }
+      const changed = waitersOf(cache, longPoll).wait(snapshot, limit)
       return changed === undefined ? NO_WAIT_HEADERS : await changed
     },
 
-    leasesOf: ({ topology }) => registries.get(topology)?.leases,
-    registryOf: ({ topology }) => registries.get(topology),
-    waitingFor: (cache) => waiters.get(cache)?.count() ?? 0,
+    leasesOf: ({ topology }: TopologyCache) => registries.get(topology)?.leases,
+    registryOf: ({ topology }: TopologyCache) => registries.get(topology),
+    waitingFor: (cache: TopologyCache) => waiters.get(cache)?.count() ?? 0,
 
-    forward(c, topology) {
+    /** Forwards the request to the topology's owner. Returns undefined if this app serves the topology itself. */
+    forward(c: RequestContext, topology: string): Promise<Response> | undefined {
       const owner = owners.get(topology)
       return owner && askOwner(c, owner).catch(refuseUnreachable)
     },
 
-    addRoutes({ addRoute, inTopology, ...given }) {
+    addRoutes({ addRoute, inTopology, ...given }: RouteParts): void {
       const changeLogs = new Map([...registries.keys()].map((topology) => [topology, createChangeLog()]))
       const parts = { registries, changeLogs, context, sockets, ...given }
       const { register, leave } = createRegistryRoutes(parts)
