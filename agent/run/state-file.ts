@@ -42,14 +42,9 @@ const pausedSchema = z.object({ paused: z.literal(true) })
 const MAX_BYTES = 64 * 1024 * 1024
 
 /**
- * Reads the state of an earlier run. Undefined if the file does not exist, or, with a warning in the log, if it does not contain a state.
- * Does not check the version and the node: `plan` discards a state that does not fit. Throws `state_unreadable`.
+ * Reads what an earlier run has saved. There is no state if the file does not exist, or, with a warning in the log, if
+ * it does not contain one. `plan` discards a state of another version or node. Throws `state_unreadable`.
  */
-export async function readState(file: string, log: Log): Promise<State | undefined> {
-  return (await readStateFile(file, log)).saved
-}
-
-/** As {@link readState}, with the warnings that the earlier run has deferred, and its pause. */
 export async function readStateFile(file: string, log: Log): Promise<StateFileContents> {
   const text = await readText(file)
   if (text === undefined) return {}

@@ -130,13 +130,3 @@ export const TEXTS: Readonly<Record<string, string>> = {
     ]),
   ),
 }
-
-/**
- * The string options that are not secret, except those that a source describes itself. A new string option must be listed here, or have a name
- * that marks it as a secret (core/schema/redact.ts).
- */
-export const SHOWN =
-  `$schema allow any basename boot ca caFile cert confirm connect control cookieFile cors dialTimeout disconnect drain endpoint grace halfLife host
-  hosts interval key list listen maxWait name node nodes port region sha256 sources stale state timeout to topologies until`.split(
-    /\s+/,
-  )

@@ -257,7 +257,7 @@ describe('the table of a registry', () => {
 })
 
 describe('the stack', { skip: missingCdk() }, async () => {
-  const { templateOf } = await import('../../infra/aws/template.ts')
+  const { templateOf } = await import('./cdk-template.ts')
   const { discoveryFunction } = await import('../../infra/aws/discovery-function.ts')
   const { scheduledController } = await import('../../infra/aws/schedule.ts')
   const directory = await directoryWith({ after }, { 'code/index.mjs': 'export const handler = () => {}' })

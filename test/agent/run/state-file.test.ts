@@ -4,12 +4,14 @@ import { mkdir, mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { createAgent } from '../../../agent/agent.ts'
-import { createStateWriter, readState, writeState } from '../../../agent/run/state-file.ts'
+import { createStateWriter, readStateFile, writeState } from '../../../agent/run/state-file.ts'
 import { plan } from '../../../core/plan/plan.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
 import { emptyState, type State } from '../../../core/plan/state.ts'
 import { complete, configOf, createFakeLog, createFakeMesh, listing } from '../../support/fakes.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
+
+const readState = async (file, log) => (await readStateFile(file, log)).saved
 
 const SELF = 'a@10.0.0.1'
 const B = 'b@10.0.0.2'

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it, test } from 'node:test'
-import { SHOWN } from '../../../cli/config/schema-texts.ts'
 import { SOURCES } from '../../../cli/config/sources.ts'
 import { parseConfig } from '../../../core/config/config.ts'
 import { isSecretOption } from '../../../core/schema/redact.ts'
@@ -40,6 +39,16 @@ for (const [kind, { options, common = [], secrets, shown }] of Object.entries(SO
     })
   })
 }
+
+/**
+ * The string options that are not secret, except those that a source describes itself. A new string option must be listed here, or have a name
+ * that marks it as a secret (core/schema/redact.ts).
+ */
+const SHOWN =
+  `$schema allow any basename boot ca caFile cert confirm connect control cookieFile cors dialTimeout disconnect drain endpoint grace halfLife host
+  hosts interval key list listen maxWait name node nodes port region sha256 sources stale state timeout to topologies until`.split(
+    /\s+/,
+  )
 
 test('every other string option is either a secret by its name, or listed in SHOWN', () => {
   const free = paths.filter((path) => !isSecretOption(path) && describedOption(path) === undefined)
