@@ -1,69 +1,11 @@
 // npm run reference
-// Generates docs/reference/configuration.md, and the first table and example of docs/reference/sources.md, from the config's JSON Schema.
-// It also writes the page of exports-page.ts.
+// Generates the options in docs/reference/configuration.md, and the first table and example of sources.md beside it,
+// from the config's JSON Schema. It also writes the page of exports-page.ts.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { configJsonSchema } from '../cli/config/schema.ts'
 import { SOURCES } from '../cli/config/sources.ts'
 import type { JsonSchema } from '../core/schema/editor-rules.ts'
 import { exportsPage } from './exports-page.ts'
-
-const HEAD = `# Configuration
-
-Commands read \`rollcall.yaml\`, or [another file](cli.md#flags).
-\`rollcall config\` validates and prints it. The options below are generated from \`rollcall schema\`.
-
-## Files
-
-Save every file that rollcall reads as UTF-8: the config, node lists, tokens, cookies, certificates and keys. A byte order mark and CRLF make no difference.
-rollcall does not repair a file. Each of these is an error that names the file and the cause:
-
-| File | Refused |
-|---|---|
-| Any | UTF-16, Latin-1 or another encoding; a Markdown code fence |
-| Config | A duplicate key; a second document; a no-break space or an invisible character in a key or in the indentation; typographic quotes around a key |
-| Token | Several lines, quotes, or any character that is not printable ASCII |
-| Cookie | Several lines |
-| Certificate, key or CA | DER; a PEM block that is indented, on one line, joined to another or incomplete |
-
-\`rollcall init\` skips a project's file that it cannot read, and lists it under \`Skipped\`.
-
-## Durations
-
-Write durations as \`250ms\`, \`5s\`, \`2m\` or \`1h\`. A plain number means milliseconds, and gets a [warning](errors.md#config-warnings).
-
-## Environment variables
-
-\`\${NAME}\` in a value is replaced by that environment variable; an unset one is an error. Only \`RELEASE_COOKIE\` first falls back to \`~/.erlang.cookie\`.
-\`\${NAME:-default}\` supplies a default, which may be empty.
-Quote the value, because braces are YAML syntax. A value that is only \`\${NAME}\` can also become a number, a boolean, or a list separated by
-commas or spaces:
-
-\`\`\`yaml
-topologies:
-  web:
-    interval: "\${POLL_INTERVAL:-5s}"
-    sources:
-      - dns: { query: "\${DNS_CLUSTER_QUERY:-}" } # unset in development: no nodes
-      - static: { nodes: "\${NODES:-}" } # NODES="app@10.0.0.5, app@10.0.0.6"
-\`\`\`
-
-A variable for \`nodes\`, \`hosts\`, \`allow\` or \`match\` may have [comments](sources.md#node-lists).
-
-Values are trimmed of spaces and invisible characters, and variables also of surrounding quotes. Cookies, the gossip \`secret\`, \`meta\`, plugin options and program
-arguments are not, because other programs read them too. A variable's value is never expanded again.
-
-## YAML anchors
-
-Aliases and merge keys work as in Docker Compose, and top-level keys that start with \`x-\` are ignored.
-
-## Size
-
-The [limits of a config](../../SECURITY.md#input-limits) are enough for 50,000 nodes. For more nodes, use the \`http\` or \`exec\` source.
-
-Loading a large config briefly takes much memory, in YAML and JSON alike. Allow a heap of 128 MB for 10,000 nodes with two \`meta\` entries each, and 384 MB
-for 50,000. If Node aborts with \`JavaScript heap out of memory\`, set \`NODE_OPTIONS=--max-old-space-size=512\`,
-and keep the container's memory limit well above that.
-`
 
 // The options that most users set, besides those that a source requires. All others are listed under "Advanced options".
 const COMMON = `node distribution auth cors log.level agent.listen agent.token agent.state
@@ -80,10 +22,11 @@ interface Option {
   readonly isRequired: boolean
 }
 
-/** The text of docs/reference/configuration.md. */
-export function configurationPage(): string {
+/** Returns docs/reference/configuration.md with everything from its heading Options on generated anew. */
+export function configurationPage(page: string): string {
   const { general, ofSources } = allOptions()
-  return `${HEAD}
+  const [introduction] = page.split('\n## Options\n')
+  return `${introduction}
 ## Options
 
 \`*\` is a topology's name. The \`auth\` options apply to each [token](../guides/function.md#authentication) in that list. A **required** option
@@ -233,7 +176,10 @@ function escape(text: string): string {
 
 // npm runs a script in the root of the repository.
 if (import.meta.main) {
-  writeFileSync('docs/reference/configuration.md', configurationPage())
+  writeFileSync(
+    'docs/reference/configuration.md',
+    configurationPage(readFileSync('docs/reference/configuration.md', 'utf8')),
+  )
   writeFileSync('docs/reference/exports.md', exportsPage())
   writeFileSync('docs/reference/sources.md', sourcesPage(readFileSync('docs/reference/sources.md', 'utf8')))
 }

@@ -127,7 +127,7 @@ describe('the documents', () => {
 
   test('docs/reference/configuration.md describes the options as they are', async () => {
     const page = await readFile(new URL('docs/reference/configuration.md', ROOT), 'utf8')
-    assert.ok(page === configurationPage(), 'docs/reference/configuration.md is out of date: run npm run reference')
+    assert.ok(page === configurationPage(page), 'docs/reference/configuration.md is out of date: run npm run reference')
   })
 
   test('docs/reference/sources.md has a line to paste for every source', async () => {
