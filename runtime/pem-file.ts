@@ -2,13 +2,10 @@
 // would later blame the other side.
 import { RollcallError } from '../core/common/error.ts'
 import { CODE_FENCE } from '../core/config/text/invisible-characters.ts'
-import { decodeUtf8 } from './utf8.ts'
+import { type FileError, readUtf8 } from './utf8.ts'
 
 /** What a PEM file must contain. */
 export type PemKind = 'certificate' | 'key'
-
-/** Makes the error for a file that cannot be used. */
-type Fail = (message: string, cause?: unknown) => RollcallError
 
 const BLOCK = /^-----BEGIN ([A-Z\d ]+)-----[ \t]*\n(?:(?!-----).*\n)*-----END \1-----[ \t]*$/gm
 // A BEGIN or END line that is not commented out.
@@ -25,8 +22,8 @@ const lastValid = new Map<string, string>()
  */
 export async function readPem(file: string | undefined, kind: PemKind): Promise<string | undefined> {
   if (file === undefined) return undefined
-  const fail: Fail = (message, cause) => new RollcallError('tls_file', message, { cause })
-  const pem = await readText(file, fail)
+  const fail: FileError = (message, cause) => new RollcallError('tls_file', message, { cause })
+  const pem = await readUtf8(file, fail, NOT_TEXT)
   return pem === '' ? pem : requireUsable(pem, { file, kind, fail })
 }
 
@@ -35,22 +32,11 @@ export async function readPem(file: string | undefined, kind: PemKind): Promise<
  * none. With an empty CA, TLS would trust the public CAs instead.
  */
 export async function readCa(file: string): Promise<string> {
-  const fail: Fail = (message, cause) => new RollcallError('ca_unreadable', `${message} ${CA_ADVICE}`, { cause })
-  return requireUsable(await readText(file, fail), { file, kind: 'certificate', fail })
+  const fail: FileError = (message, cause) => new RollcallError('ca_unreadable', `${message} ${CA_ADVICE}`, { cause })
+  return requireUsable(await readUtf8(file, fail, NOT_TEXT), { file, kind: 'certificate', fail })
 }
 
-async function readText(file: string, fail: Fail): Promise<string> {
-  // An import would stop a bundle of `rollcall/functions` for a browser.
-  const { readFile } = process.getBuiltinModule('node:fs/promises')
-  const bytes = await readFile(file).catch((cause: NodeJS.ErrnoException) => {
-    throw fail(`Cannot read the PEM file ${file} (${cause.code}).`, cause)
-  })
-  const text = decodeUtf8(bytes)
-  if (text === undefined) throw fail(`${file} ${NOT_TEXT}`)
-  return text
-}
-
-function requireUsable(pem: string, { file, kind, fail }: { file: string; kind: PemKind; fail: Fail }): string {
+function requireUsable(pem: string, { file, kind, fail }: { file: string; kind: PemKind; fail: FileError }): string {
   const use = `${kind} ${file}`
   const problem = lastValid.get(use) === pem ? undefined : findProblem(pem, kind)
   if (problem !== undefined) throw fail(`${file} ${problem}`)

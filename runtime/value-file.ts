@@ -1,16 +1,10 @@
 import { type ErrorCode, RollcallError } from '../core/common/error.ts'
 import { CODE_FENCE, describePasteError } from '../core/config/text/invisible-characters.ts'
-import { decodeUtf8, NOT_UTF8 } from './utf8.ts'
+import { readUtf8 } from './utf8.ts'
 
 /** Reads a file that holds one value, such as a mounted secret. Throws `code`, with the sentence `advice` at the end of the message. */
 export async function readValue(file: string, code: ErrorCode, advice: string): Promise<string> {
-  // An import would cost each agent 1 MB of memory, also one without such a file.
-  const { readFile } = process.getBuiltinModule('node:fs/promises')
-  const bytes = await readFile(file).catch((cause: NodeJS.ErrnoException) => {
-    throw new RollcallError(code, `Cannot read ${file} (${cause.code}). ${advice}`, { cause })
-  })
-  const text = decodeUtf8(bytes)
-  if (text === undefined) throw new RollcallError(code, `${file} ${NOT_UTF8} ${advice}`)
+  const text = await readUtf8(file, (problem, cause) => new RollcallError(code, `${problem} ${advice}`, { cause }))
   return text.trim()
 }
 

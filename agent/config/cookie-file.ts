@@ -6,6 +6,8 @@ import { findValueProblem } from '../../runtime/value-file.ts'
 // A cookie is an atom of at most 255 characters. This leaves room for line breaks and characters beyond ASCII.
 const MAX_BYTES = 1_024
 
+type Fail = (problem: string, cause?: unknown) => RollcallError
+
 /**
  * Reads the cookie from a file. Throws `config` if the file cannot be read or has no cookie.
  *
@@ -13,27 +15,31 @@ const MAX_BYTES = 1_024
  * such a file, but a release keeps it when the same Kubernetes Secret is in RELEASE_COOKIE.
  */
 export function readCookieFile(file: string): [string, ...string[]] {
-  const bytes = readSmallFile(file)
-  const trimmed = decodeUtf8(bytes)?.trim()
-  if (trimmed === undefined) throw unusable(file, 'is not UTF-8 text')
-  const problem = findValueProblem(trimmed)
-  if (problem !== undefined) throw unusable(file, problem)
-  const exact = bytes.toString()
+  const { text, exact } = readCookieText(file, (problem, cause) => {
+    const message = `distribution.beam.cookieFile: ${file} ${problem}. It must contain the cookie and nothing else.`
+    return new RollcallError('config', message, { cause })
+  })
+  const trimmed = text.trim()
   return exact !== trimmed && exact.startsWith(trimmed) ? [trimmed, exact] : [trimmed]
 }
 
-function readSmallFile(file: string): Buffer {
+/** Reads a file with one cookie: decoded, and byte for byte. `fail` makes the error from what is wrong with the file. */
+export function readCookieText(file: string, fail: Fail): { text: string; exact: string } {
+  const bytes = readSmallFile(file, fail)
+  const text = decodeUtf8(bytes)
+  if (text === undefined) throw fail('is not UTF-8 text')
+  const problem = findValueProblem(text.trim())
+  if (problem !== undefined) throw fail(problem)
+  return { text, exact: bytes.toString() }
+}
+
+function readSmallFile(file: string, fail: Fail): Buffer {
   try {
     // A pipe or a device may never end.
     const found = statSync(file)
     if (found.isFile() && found.size <= MAX_BYTES) return readFileSync(file)
   } catch (cause) {
-    throw unusable(file, `cannot be read (${(cause as NodeJS.ErrnoException).code})`, cause)
+    throw fail(`cannot be read (${(cause as NodeJS.ErrnoException).code})`, cause)
   }
-  throw unusable(file, `is not a regular file of at most ${MAX_BYTES} bytes`)
-}
-
-function unusable(file: string, why: string, cause?: unknown): RollcallError {
-  const message = `distribution.beam.cookieFile: ${file} ${why}. It must contain the cookie and nothing else.`
-  return new RollcallError('config', message, { cause })
+  throw fail(`is not a regular file of at most ${MAX_BYTES} bytes`)
 }

@@ -1,14 +1,12 @@
 // Loads the config from a file. core/config/ validates it without any I/O; this directory adds what needs the machine: the file itself, the
 // cookie, the host name and the environment.
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Config, parseConfig } from '../../core/config/config.ts'
 import { locatedError } from '../../core/config/text/error-position.ts'
 import { valueAt, variableOf } from '../../core/schema/errors.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import { decodeUtf8 } from '../../runtime/utf8.ts'
-import { findValueProblem } from '../../runtime/value-file.ts'
-import { readCookieFile } from './cookie-file.ts'
+import { readCookieFile, readCookieText } from './cookie-file.ts'
 import { fieldsOf, readYaml } from './yaml.ts'
 
 const NOT_NEEDED = 'not needed'
@@ -126,19 +124,10 @@ function findCookieFile({
 function readOwnCookie(env: NodeJS.ProcessEnv): string | undefined {
   const file = findCookieFile(env)
   if (file === undefined) return undefined
-  const cookie = decodeUtf8(readCookieBytes(file))?.trimEnd()
-  const problem = cookie === undefined ? 'is not UTF-8 text' : findValueProblem(cookie)
-  if (problem === undefined) return cookie
-  throw new RollcallError('config', `${file} ${problem}. Write only the cookie into it, or set RELEASE_COOKIE.`)
-}
-
-function readCookieBytes(file: string): Buffer {
-  try {
-    return readFileSync(file)
-  } catch (cause) {
+  const { text } = readCookieText(file, (problem, cause) => {
     // `sudo erl` creates a cookie file that only root can read.
-    const { code } = cause as NodeJS.ErrnoException
-    const message = `Cannot read the cookie in ${file} (${code}). Set RELEASE_COOKIE, or make the file readable for this user.`
-    throw new RollcallError('config', message, { cause })
-  }
+    const advice = 'Set RELEASE_COOKIE, or put only the cookie into the file and make it readable for this user.'
+    return new RollcallError('config', `The cookie file ${file} ${problem}. ${advice}`, { cause })
+  })
+  return text.trimEnd()
 }
