@@ -44,7 +44,12 @@ async function openTable(t, onDelete = () => undefined) {
 
   const log = createFakeLog()
   const options = { store: 'dynamodb', table: 't', region: 'eu-west-1', endpoint: 'http://table.test', ttl: TTL_MS }
-  const store = await openDynamodbStore({ topology: 'web', options, context: { now: Date.now, log, fetch } })
+  const store = await openDynamodbStore({
+    topology: 'web',
+    options,
+    context: { now: Date.now, log, fetch },
+    timeoutMs: 5_000,
+  })
   const read = async () => (await store.read(t.signal)).leases.length
   return { read, values, deletions, signatures, lines: log.lines }
 }
