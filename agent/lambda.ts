@@ -1,6 +1,6 @@
 // The package entry `rollcall/agent/lambda`: the controller as an AWS Lambda handler that runs on a schedule.
 import { createConsoleLog } from '../runtime/console-log.ts'
-import { readConfigVariable } from './config/from-env.ts'
+import { readConfigVariable } from '../core/config/from-env.ts'
 import type { Discovery } from './run/discover.ts'
 import { parseScheduledConfig } from './config/scheduled.ts'
 import { MAX_ROUND_MS, runRound } from './once.ts'

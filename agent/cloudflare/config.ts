@@ -3,7 +3,7 @@
 import { type Config, controllerOf, parseConfig, type SourceConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { configError } from '../../core/schema/errors.ts'
-import { readConfigVariable } from '../config/from-env.ts'
+import { readConfigVariable } from '../../core/config/from-env.ts'
 import { workerSourceOf } from './sources.ts'
 
 const FILE = 'ROLLCALL_CONFIG'

@@ -8,7 +8,7 @@ import { locatedError } from '../../core/config/text/error-position.ts'
 import type { ConfigOrigin } from '../../core/config/text/interpolation.ts'
 import { edgeSources } from '../../functions/hosts/edge-sources.ts'
 import { ownerOf } from '../../functions/hosts/durable-object.ts'
-import { readConfigVariable } from '../../agent/config/from-env.ts'
+import { readConfigVariable } from '../../core/config/from-env.ts'
 import { readYaml } from '../../agent/config/yaml.ts'
 import { literalSecretWarnings } from '../config/literal-secrets.ts'
 import {

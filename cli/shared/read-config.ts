@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { findConfig } from '../../agent/config/find.ts'
-import { readConfigVariable } from '../../agent/config/from-env.ts'
+import { readConfigVariable } from '../../core/config/from-env.ts'
 import { readRawConfig } from '../../agent/config/read.ts'
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import { RollcallError } from '../../core/common/error.ts'

@@ -1,5 +1,5 @@
-import { configError } from '../../core/schema/errors.ts'
-import type { ConfigOrigin } from '../../core/config/text/interpolation.ts'
+import { configError } from '../schema/errors.ts'
+import type { ConfigOrigin } from './text/interpolation.ts'
 
 /** Parses the `ROLLCALL_CONFIG` variable. Throws `config` if it is not JSON. The parser's message is dropped, because it may quote a secret. */
 export function readConfigVariable({ file, env: { ROLLCALL_CONFIG: text } }: ConfigOrigin): unknown {
