@@ -3,6 +3,7 @@
 // instances cannot be scraped.
 import type { Hono } from 'hono'
 import { RollcallError } from '../../core/common/error.ts'
+import { readConfigVariable } from '../../core/config/from-env.ts'
 import { parseFunctionConfig } from '../../core/config/function-config.ts'
 import type { AppOptions, HostOptions } from '../api/app-options.ts'
 import { buildApp } from '../api/app.ts'
@@ -57,7 +58,10 @@ export function createEdgeApp(env: Env, options: EdgeOptions): Hono<{ Bindings: 
 export function buildEdgeApp(env: Env, given: EdgeOptions): Hono<{ Bindings: Bindings }> {
   const { sources, warningsOf, bundledConfig, ...options } = given
   const origin = { file: originOf(env, bundledConfig), env }
-  const raw = read(env.ROLLCALL_CONFIG ?? bundledConfig)
+  const raw = readConfigVariable({
+    file: 'The environment',
+    env: { ROLLCALL_CONFIG: env.ROLLCALL_CONFIG ?? bundledConfig },
+  })
   const { log, ...config } = parseFunctionConfig(raw, origin, sources)
   return buildApp({
     ...options,
@@ -71,17 +75,6 @@ export function buildEdgeApp(env: Env, given: EdgeOptions): Hono<{ Bindings: Bin
 /** What messages call the config. */
 function originOf(env: Env, bundledConfig: string | undefined): string {
   return env.ROLLCALL_CONFIG === undefined && bundledConfig !== undefined ? 'The bundled config' : 'ROLLCALL_CONFIG'
-}
-
-function read(text: unknown): unknown {
-  try {
-    // A file saved on Windows may start with a byte order mark.
-    return JSON.parse((text as string).trim())
-  } catch (cause) {
-    // The message leaves out the parser's error, because it quotes the text, which may contain a secret.
-    const message = `ROLLCALL_CONFIG is not ${text === undefined ? 'set' : 'valid JSON'}. Set it to the config as JSON.`
-    throw new RollcallError('config', message, { cause })
-  }
 }
 
 function refuse(origin: string): never {
