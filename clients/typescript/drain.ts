@@ -3,13 +3,13 @@
 import type { Clock } from '../../runtime/clock.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
-import type { Listing, Registered } from './client.ts'
-import { renewalGapMs } from './lease.ts'
+import type { Listing } from './client.ts'
+import { type Renewal, renewalGapMs } from './lease.ts'
 import { registryIn } from './peer-list.ts'
 
 interface DrainOptions {
   /** Renews as `leaving`. Resolves with undefined after a failure. */
-  readonly renew: (signal: AbortSignal) => Promise<Registered | undefined>
+  readonly renew: (signal: AbortSignal) => Promise<Renewal | undefined>
   /** The last TTL and list that the service has got. */
   readonly ttlMs: number | undefined
   readonly listing: Listing | undefined

@@ -98,7 +98,6 @@ export async function join(options: JoinOptions): Promise<Cluster> {
   const returned = started.then(() => foreground.sleep(1, running.signal))
   let draining: Promise<void> | undefined
   let leaving: Promise<void> | undefined
-  let registered: Registered | undefined
   const cluster: ClusterState & Cluster = {
     // A copy, so that the program cannot change what is registered.
     self: address && { name: self, address: { ...address }, meta: { ...meta } },
@@ -112,7 +111,7 @@ export async function join(options: JoinOptions): Promise<Cluster> {
   async function register(own: Omit<Registration, 'status'>, { signal }: RequestOptions): Promise<Registered> {
     try {
       const registration = { ...own, ...traits, ...(draining && DRAINING) }
-      registered = await client.register(registration, { signal, members: true, since: view.listing() })
+      const registered = await client.register(registration, { signal, members: true, since: view.listing() })
       // The list is absent if a proxy has dropped the Prefer header, or if the token may not read it.
       view.receive(registered.listing ?? (await client.members({ signal })))
       starting.abort()
@@ -148,18 +147,13 @@ export async function join(options: JoinOptions): Promise<Cluster> {
     if (address === undefined || leaving !== undefined) return await cluster.leave()
     renewing.abort()
     const known = { ttlMs: lease.grantedMs(), listing: view.listing() }
+    const renew = (signal: AbortSignal) => lease.announce(signal)
     const isTold = await waitForPeers({ ...known, renew, clock: foreground, log, signal: running.signal })
     if (!isTold && leaving === undefined)
       log.warn({}, 'cannot announce the drain, so peers may still call this service')
     const left = cluster.leave()
     // To wait for a function that is down would only delay the stop.
     if (!view.isFailing()) await left
-  }
-
-  async function renew(signal: AbortSignal): Promise<Registered | undefined> {
-    registered = undefined
-    await lease.announce(signal)
-    return registered
   }
 
   async function leave(): Promise<void> {

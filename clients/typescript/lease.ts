@@ -15,10 +15,13 @@ import type { Clock } from '../../runtime/clock.ts'
 import { backoffMs } from '../../core/common/backoff.ts'
 import { emitEvent } from '../../runtime/emit-event.ts'
 
+/** The response to a renewal. */
+export type Renewal = Pick<Registered, 'ttlMs' | 'listing' | 'duplicate' | 'drained'>
+
 /** The lease that a node holds with a function, under one id. */
 export interface LeaseKeeper {
-  /** Registers or renews. Gives the members if they are wanted and the function sends them. A failure is logged and gives undefined. */
-  announce(signal: AbortSignal, options?: { members?: boolean }): Promise<Listing | undefined>
+  /** Registers or renews, and with `members` asks for the list too. A failure is logged and gives undefined. */
+  announce(signal: AbortSignal, options?: { members?: boolean }): Promise<Renewal | undefined>
   /** Renews until `signal`. Resolves when no request is in flight. */
   keep(signal: AbortSignal): Promise<void>
   /** Renews ahead of time, unless the last renewal has failed and its backoff applies. */
@@ -40,7 +43,7 @@ export interface LeaseClient {
   register(
     registration: Omit<Registration, 'status'> & { status?: Claim['status'] },
     options: { signal: AbortSignal; members: boolean },
-  ): Promise<Pick<Registered, 'ttlMs' | 'listing' | 'duplicate'>>
+  ): Promise<Renewal>
   leave(lease: Pick<Registration, 'node' | 'id'>, options: { signal: AbortSignal }): Promise<unknown>
 }
 
@@ -134,7 +137,7 @@ export function createLeaseKeeper({
   let inFlight: Promise<unknown> = Promise.resolve()
   const isOver = (signal: AbortSignal) => signal.aborted || hasLeft || leftId === id()
 
-  async function renew(signal: AbortSignal, wanted: boolean): Promise<Listing | undefined> {
+  async function renew(signal: AbortSignal, wanted: boolean): Promise<Renewal | undefined> {
     if (isOver(signal)) return undefined
     const at = address()
     const report = takeReport?.()
@@ -149,7 +152,7 @@ export function createLeaseKeeper({
       noteDuplicate(registered.duplicate)
       expiresAt = startedAt + grantedMs
       nextAt = startedAt + (EARLIEST + (latest - EARLIEST) * clock.random()) * grantedMs
-      return registered.listing
+      return registered
     } catch (error) {
       if (signal.aborted) return undefined
       noteFailure(error)
@@ -214,7 +217,7 @@ export function createLeaseKeeper({
   }
 
   /** Makes one call at a time, so that `leave` can wait for the last one. */
-  async function announce(signal: AbortSignal, { members = false } = {}): Promise<Listing | undefined> {
+  async function announce(signal: AbortSignal, { members = false } = {}): Promise<Renewal | undefined> {
     const renewing = inFlight.then(() => renew(signal, members))
     inFlight = renewing
     return await renewing

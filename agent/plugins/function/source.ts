@@ -133,7 +133,7 @@ export function createFunctionSource({
       const reporting = reporterOf(options, context)
       if (keeper !== undefined && self !== undefined && id === undefined)
         singleId = await singleRunId(incarnation, { client, node: self, signal })
-      const registered = await keeper?.announce(signal, { members: true })
+      const registered = (await keeper?.announce(signal, { members: true }))?.listing
       if (id === undefined) hasWarned ||= warnOfShortLease(keeper?.grantedMs(), context)
       const observation = read(registered ?? (await client.members({ signal })), context)
       // An agent with `watch: false` has no other occasion.
@@ -199,7 +199,7 @@ async function* follow({ client, lease, reporter, context, clock, read }: Functi
   let wasInterrupted = false
   let declines = 0
   let [responses, failures, revision] = [0, 0, '']
-  let first = await lease?.announce(signal, { members: true })
+  let first = (await lease?.announce(signal, { members: true }))?.listing
   const background = Promise.all([lease?.keep(signal), reporter?.keep(signal)])
 
   async function longPoll(waitMs: number): Promise<Listing> {
