@@ -65,7 +65,7 @@ function mayBeSplit(reason: string): Condition {
 }
 
 /** Holds unless there is a running node that cannot be connected: `2 running nodes refuse the connection: …`. */
-export function judgeRefusals(running: readonly { name: string; code: string }[]): Condition {
+function judgeRefusals(running: readonly { name: string; code: string }[]): Condition {
   if (running.length === 0) return TRUE
   const [nodes, refuse] = running.length === 1 ? ['node', 'refuses'] : ['nodes', 'refuse']
   const what = running.every(({ code }) => needsOperator(code)) ? `${refuse} the connection` : 'cannot be connected'

@@ -66,9 +66,7 @@ export interface CachedSource {
   answer(): SourceResponse | undefined
   /** For how long a cache before this one, such as a DNS resolver, may repeat a response, in ms. */
   originTtlMs(): number
-  /** Whether the source has ever responded. */
-  hasAnswered(): boolean
-  /** The time of the query for the last response, however old it is. */
+  /** The time of the query for the last response, however old it is. Undefined if there has been none. */
   answeredAt(): number | undefined
   /** When a node first appeared: Infinity if the last response does not list it, and -Infinity if the first response already did. */
   listedSince(node: string): number
@@ -244,7 +242,6 @@ export function createCachedSource(
       return isTooOld ? undefined : cached
     },
     originTtlMs: () => originTtl.ms,
-    hasAnswered: () => cached !== undefined,
     answeredAt: () => cached?.at,
     listedSince: (node) => (memberNamed(cached?.members ?? [], node) ? (appeared.get(node) ?? -Infinity) : Infinity),
     retryAfterMs: () => Math.max(0, queriedAt + waitMs - now()),

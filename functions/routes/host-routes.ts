@@ -22,7 +22,7 @@ export const description: Route = async (_caches, { request }) => {
 export const readiness: Route = async (caches) => {
   await waitAtMost(DEADLINE_MS, Promise.all(caches.flatMap((cache) => cache.refresh() ?? [])))
   const sources = caches.flatMap((cache) => cache.sources)
-  const responded = sources.filter((source) => source.hasAnswered()).length
+  const responded = sources.filter((source) => source.answeredAt() !== undefined).length
   if (responded === sources.length) return READY
   throw problem('not_ready', `Only ${responded} of ${sources.length} sources have responded.`)
 }

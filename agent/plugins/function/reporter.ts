@@ -93,16 +93,12 @@ export function createReporter({ self, read, keeper, client, clock, log }: Repor
     } catch (error) {
       const { code, message, retryAfterMs = 0 } = describeError(error)
       sent = { ...sent, report: undefined }
-      if (code.endsWith('_forbidden')) return pauseReports(message)
-      pause = { at: clock.now(), ms: retryAfterMs }
+      const isForbidden = code.endsWith('_forbidden')
+      pause = { at: clock.now(), ms: isForbidden ? FORBIDDEN_MS : retryAfterMs }
+      if (isForbidden) log.info({}, `the discovery function will not show this node's health: ${message}`)
       // The lookups report a function that is down.
-      log.debug({ code }, `cannot send this node's report: ${message}`)
+      else log.debug({ code }, `cannot send this node's report: ${message}`)
     }
-  }
-
-  function pauseReports(cause: string): void {
-    pause = { at: clock.now(), ms: FORBIDDEN_MS }
-    log.info({}, `the discovery function will not show this node's health: ${cause}`)
   }
 
   return {
