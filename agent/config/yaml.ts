@@ -21,10 +21,6 @@ type Fail = (offset: number | undefined, what: string) => never
 
 /** Reads and parses a file of YAML or JSON. Throws `config` if the file cannot be read, is too large or has a syntax error. */
 export async function readYaml(file: string): Promise<unknown> {
-  return parseYaml((await readBytes(file)).toString(), file)
-}
-
-async function readBytes(file: string): Promise<Buffer> {
   let bytes: Buffer
   try {
     // Avoids node:fs/promises, which costs each agent 1 MB of memory. A pipe has no size, so the limit is enforced while reading.
@@ -34,7 +30,7 @@ async function readBytes(file: string): Promise<Buffer> {
     const message = `Cannot read the config file ${file} (${code}). Check the path, or pass --config <file>.`
     throw new RollcallError('config', message, { cause })
   }
-  if (bytes.length <= MAX_BYTES) return bytes
+  if (bytes.length <= MAX_BYTES) return parseYaml(bytes.toString(), file)
   const advice = 'To list more nodes, use a source like http or exec.'
   throw configError(file, [], `the file is larger than ${MAX_BYTES} bytes. ${advice}`)
 }

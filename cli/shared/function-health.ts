@@ -1,5 +1,6 @@
 // Reads the health of a deployed discovery function, for `status` and `doctor`. It needs no config, no agent and no
 // cookie: only the URL, and the token in ROLLCALL_TOKEN.
+import { unescape } from 'node:querystring'
 import { type Caller, createCaller, parsed, topologyUrl } from '../../clients/typescript/caller.ts'
 import { type HealthDocument, healthDocumentSchema, topologiesDocumentSchema } from '../../core/api/documents.ts'
 import { describeError, RollcallError } from '../../core/common/error.ts'
@@ -41,12 +42,8 @@ export function parseFunctionUrl(given: string, origin: string): FunctionTarget 
     throw new RollcallError('usage', `Invalid ${origin} ${excerpt(given)}. ${advice}`)
   }
   const [, topology] = ROUTE.exec(whole) ?? []
-  return { url: whole.replace(ROUTE, ''), topology: topology && decoded(topology) }
-}
-
-/** A percent sign that begins no escape is part of the name. */
-function decoded(segment: string): string {
-  return new URLSearchParams(`name=${segment.replace(/[+&]/g, encodeURIComponent)}`).get('name') ?? segment
+  // For `unescape`, a percent sign that begins no escape is part of the name.
+  return { url: whole.replace(ROUTE, ''), topology: topology && unescape(topology) }
 }
 
 function readToken(): string | undefined {

@@ -27,16 +27,15 @@ export async function exchange(server: string, packet: Uint8Array, signal: Abort
 
 /** Reads /etc/resolv.conf. Without that file the nameserver is the local machine, see resolv.conf(5). */
 export async function resolvConf(): Promise<SystemResolver> {
-  // The system owns this file and reads it as bytes, so a comment in another encoding must not stop the lookups.
-  const text = new TextDecoder().decode(await readResolvConf())
-  return systemResolver(parseResolvConf(text))
+  return systemResolver(parseResolvConf(await readResolvConf()))
 }
 
-async function readResolvConf(): Promise<Uint8Array> {
+/** The system reads this file as bytes, so a comment in another encoding must not stop the lookups. */
+async function readResolvConf(): Promise<string> {
   try {
-    return await process.getBuiltinModule('node:fs/promises').readFile('/etc/resolv.conf')
+    return new TextDecoder().decode(await process.getBuiltinModule('node:fs/promises').readFile('/etc/resolv.conf'))
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return new Uint8Array()
+    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return ''
     const message = 'Cannot read /etc/resolv.conf. Check its permissions, or set `server`.'
     throw new RollcallError('config', message, { cause: error })
   }
