@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 
-/** In bytes after gzip, with the libraries. Each is a quarter above the bundle's size in 0.4.0. */
+/** In bytes after gzip, with the libraries. When a bundle reaches one, set it a quarter above the new size. */
 export const CEILINGS = {
   package: 2_280_000,
   command: 997_000,
