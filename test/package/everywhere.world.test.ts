@@ -83,7 +83,8 @@ describe('the packed package', { skip: installed.missing }, () => {
     })
 
     it('has libraries that change no global, and say that they need a newer Node', async () => {
-      const script = `const { createAgent, startMember } = await import('rollcall/agent')
+      const script = `const { createAgent } = await import('rollcall/agent')
+        const { startMember } = await import('rollcall/beam')
         const { serve } = await import('rollcall/functions/node')
         for (const start of [createAgent, startMember, serve]) {
           await (async () => start({}))().catch(({ message }) => console.log(message))
