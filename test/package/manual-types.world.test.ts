@@ -65,7 +65,7 @@ describe('tsc --strict, with the installed package', { skip: installed.missing |
       readFileSync(join(installed.root, file), 'utf8').replaceAll(/\/\*.*?\*\/|"[^"]*"|'[^']*'/gs, '')
     assert.ok(files.length > 50, `${files.length} files`)
     assert.deepEqual(
-      files.filter((file) => /\bany\b/.test(codeOf(file))),
+      files.filter((file) => /\bany\b(?!:)/.test(codeOf(file))),
       [],
     )
   })
