@@ -120,8 +120,10 @@ test('leave warns if the connections cannot be listed afterwards', async (t) => 
   assert.equal(code, 0)
 })
 
-test('plan --connected skips a node that is commented out', async (t) => {
+test('plan --connected skips a node that is commented out, and refuses a bullet', async (t) => {
   const { run } = await setUp(t, 'node: a@h')
-  const { stdout } = await run('plan', '--connected', 'b@h\r\n#c@h\r\n- d@h # new\r\n')
+  const { stdout } = await run('plan', '--connected', 'b@h\r\n#c@h\r\nd@h # new\r\n')
   assert.match(stdout, /assuming connections to b@h,d@h$/m)
+  const { code, stderr } = await run('plan', '--connected', 'b@h\n- d@h')
+  assert.deepEqual([code, /--connected/.test(stderr)], [2, true], stderr)
 })
