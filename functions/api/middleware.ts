@@ -57,11 +57,6 @@ export function createMiddleware({ log, now, cors, compress, guard, onResponse }
     const id = REQUEST_ID.test(givenId) ? givenId : crypto.randomUUID()
     const shared = cors && corsHeaders(cors, c.req.header('origin'))
 
-    function send(outgoing: Outgoing): Response {
-      // A Response is from the owner of the topology or opens a socket, and is already logged.
-      return outgoing instanceof Response ? outgoing : respond(outgoing)
-    }
-
     function respond({ status, headers, body }: Reply): Response {
       const { token } = c
       const path = c.req.path.slice(0, 256)
@@ -80,12 +75,14 @@ export function createMiddleware({ log, now, cors, compress, guard, onResponse }
       // Every error that does not become a 500 is a RollcallError.
       if (reply.status === 500 || (error as RollcallError).cause !== undefined)
         log.error({ id, err: error }, 'request failed')
-      return send(reply)
+      return respond(reply)
     }
 
     try {
       guard?.(c.req.raw)
-      return send(shared && method === 'OPTIONS' ? PREFLIGHT : await handle(c))
+      const outgoing = shared && method === 'OPTIONS' ? PREFLIGHT : await handle(c)
+      // A Response is from the owner of the topology or opens a socket, and is already logged.
+      return outgoing instanceof Response ? outgoing : respond(outgoing)
     } catch (error) {
       return fail(error)
     }

@@ -57,14 +57,8 @@ export async function readPlanRequest(
   waitInQueue: (bytes: number) => Promise<void>,
 ): Promise<PlanRequest> {
   const shortcuts = c.env?.shortcuts
-  const {
-    self,
-    connected,
-    ended = [],
-    farewells,
-    state,
-    report,
-  } = await readJsonBody(c.req.raw, { waitInQueue, shortcuts, ...BODY })
+  const body = await readJsonBody(c.req.raw, { waitInQueue, shortcuts, ...BODY })
+  const { self, connected, ended = [], farewells, state, report } = body
   const known = parseStateWith(shortcuts?.compile(stateSchema) ?? stateSchema, state)
   if (known === undefined && state !== undefined && state !== null) {
     throw problem('bad_state', 'The state is not from an earlier plan. Send the next request without it.')
