@@ -23,7 +23,7 @@ export function readCookieFile(file: string): [string, ...string[]] {
   return exact !== trimmed && exact.startsWith(trimmed) ? [trimmed, exact] : [trimmed]
 }
 
-/** Reads a file with one cookie: decoded, and byte for byte. `fail` makes the error from what is wrong with the file. */
+/** Reads a file with one cookie: decoded, and byte for byte. `fail` makes the error for a problem of the file. */
 export function readCookieText(file: string, fail: Fail): { text: string; exact: string } {
   const bytes = readSmallFile(file, fail)
   const text = decodeUtf8(bytes)

@@ -111,13 +111,14 @@ export interface UnreachableReport {
 }
 
 /**
- * Lets a node investigate a peer that it cannot connect to, without a connection that other nodes notice. agent/run/pair-partition.ts explains
- * the protocol.
+ * Lets a node investigate a peer that it cannot connect to, without a connection that other nodes notice.
+ * agent/run/pair-partition.ts explains the protocol.
  */
 export interface PairProbe {
   /**
-   * Sends this node's report to the agents of `peers`, and stores it as the reply to their reports. `witnesses` are the nodes that relay it over
-   * their own connections. Resolves with the peers' reports. A peer sends none if no relay is connected to it, if it is out, or if it has no agent.
+   * Sends this node's report to the agents of `peers`, and stores it as the reply to their reports. `witnesses` are the
+   * nodes that relay it over their own connections. Resolves with the peers' reports. A peer sends none if no relay is
+   * connected to it, if it is out, or if it has no agent.
    */
   exchange(
     own: UnreachableReport,

@@ -20,7 +20,7 @@ interface MemberDriver extends NodeDriver {
   leave(): Promise<void>
 }
 
-/** Starts a JavaScript node and returns its driver. `close` stops the node. Rejects with the errors of `startMember`. */
+/** Starts a JavaScript node and returns its driver. `close` stops the node. Rejects as `startMember` does. */
 export async function openMemberDriver(
   config: BeamConfig,
   { self, log }: { self: NodeName; log: Log },

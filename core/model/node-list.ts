@@ -42,7 +42,7 @@ export function readNodeList(text: string): string[] {
   return readList(withoutComments(text))
 }
 
-/** Reads the node names in a program's output. A line with anything else is refused: `error: b@h is down` lists no node. */
+/** Reads the node names in a program's output. A line with more, such as `error: b@h is down`, is refused. */
 export function readNodeLines(text: string): NodeLines {
   const plain = withoutComments(`${text}\n`)
   const isOneList = isFlatList(plain)

@@ -1,5 +1,5 @@
-// The state that one call of `plan` passes to the next. Agents store it and the discovery function sends it over HTTP, so a change of its
-// fields needs a new version with a migration.
+// The state that one call of `plan` passes to the next. Agents store it and the discovery function sends it over HTTP,
+// so a change of its fields needs a new version with a migration.
 import type { HostPort } from '../common/host-port.ts'
 import type { ErrorInfo } from '../common/error.ts'
 import type { NodeName } from '../model/node-name.ts'

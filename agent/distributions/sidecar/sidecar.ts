@@ -54,8 +54,8 @@ export function sidecarNames({ name }: Pick<BeamConfig, 'name'>, self: NodeName)
 }
 
 /**
- * Creates the driver of a sidecar for the BEAM node `self`. `close` leaves the node's connections as they are. While the node is down, every
- * call throws the cause.
+ * Creates the driver of a sidecar for the BEAM node `self`. `close` leaves the node's connections as they are. While
+ * the node is down, every call throws the cause.
  */
 export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDriver {
   const { self, log, clock = systemClock, env = process.env, isPartial = false } = seams

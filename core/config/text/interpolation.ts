@@ -1,5 +1,5 @@
-// Replaces `${NAME}` in config values, and normalizes the result. This directory deals with the config as text: positions in the file,
-// variables, and the damage that copy and paste does.
+// Replaces `${NAME}` in config values, and normalizes the result. This directory deals with the config as text:
+// positions in the file, variables, and the damage that copy and paste does.
 import { type ConfigPath, configError, isSecret } from '../../schema/errors.ts'
 import { isInPlugin, isUserKey, ownKeys } from '../../schema/option-path.ts'
 import { unquoted, visible } from '../../model/parse-name.ts'

@@ -41,8 +41,8 @@ for (const [kind, { options, common = [], secrets, shown }] of Object.entries(SO
 }
 
 /**
- * The string options that are not secret, except those that a source describes itself. A new string option must be listed here, or have a name
- * that marks it as a secret (core/schema/redact.ts).
+ * The string options that are not secret, except those that a source describes itself. A new string option must be
+ * listed here, or have a name that marks it as a secret (core/schema/redact.ts).
  */
 const SHOWN =
   `$schema allow any basename boot ca caFile cert confirm connect control cookieFile cors dialTimeout disconnect drain endpoint grace halfLife host
