@@ -13,6 +13,9 @@ export const NODE = 'app@10.0.0.2'
 
 const PATH = '/v1/topologies/web/members'
 const STATIC = `configOf({ static: { nodes: ['${NODE}'] } })`
+// On a busy machine, a browser's first request takes seconds. By default, a function then responds without that source.
+const WAIT = 'freshWaitMs: 60000'
+const DNS = "{ query: 'web.test', basename: 'app', server: url + '/dns-query', timeout: '60s' }"
 const LISTED = "(await createClient({ url, topology: 'web' }).members()).members"
 
 function planOf(members: string): string {
@@ -34,9 +37,9 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
   'serves DNS and a registry': {
     entry: 'rollcall/functions',
     names: 'createApp, portableSources, stores',
-    body: `const dns = { query: 'web.test', basename: 'app', server: url + '/dns-query' }
+    body: `const dns = ${DNS}
       const { topologies } = parse(configOf({ dns }, { registry: { store: 'memory' } }))
-      const app = createApp({ topologies, auth: 'none', log, loaders: portableSources, stores })
+      const app = createApp({ topologies, auth: 'none', log, loaders: portableSources, stores, ${WAIT} })
       await app.fetch(new Request('http://localhost${PATH}/app@10.0.0.3', { method: 'PUT', body: '{"id":"1"}' }))
       return (await (await app.fetch(new Request('http://localhost${PATH}'))).json()).members.map(({ node }) => node)`,
     gives: [NODE, 'app@10.0.0.3'],
@@ -44,10 +47,10 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
   'serves with its defaults, and says which are not in a bundle': {
     entry: 'rollcall/functions',
     names: 'createApp',
-    body: `const dns = { query: 'web.test', basename: 'app', server: url + '/dns-query' }
+    body: `const dns = ${DNS}
       const ec2 = { region: 'eu-west-1', endpoint: url, basename: 'app', tags: { app: 'web' } }
       const registry = { store: 'postgres', url: url.replace('http', 'postgres') }
-      const app = createApp({ ...parse(configOf({ dns }, { ec2 }, { registry })), log, freshWaitMs: 60000 })
+      const app = createApp({ ...parse(configOf({ dns }, { ec2 }, { registry })), log, ${WAIT} })
       const { sources } = await (await app.fetch(new Request('http://localhost${PATH}'))).json()
       return sources.map(({ outcome, error }) => error?.message.replace(/.*config, | }.*/g, '') ?? outcome)`,
     gives: ['complete', 'loaders: portableSources', 'stores'],
