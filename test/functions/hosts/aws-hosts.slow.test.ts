@@ -29,13 +29,14 @@ function withSources(...sources: object[]): { topologies: object } {
   return { topologies: { web: { sources } } }
 }
 
-/** The cache of a topology, as on a host with all portableSources. */
+/** The cache of a topology, as on a host with all portableSources. Its `refresh` waits until each query has ended. */
 function cacheOf(sources: object[], transports: Partial<SourceContext> = {}) {
   const config = topologiesOf({ web: { interval: '5s', sources } })['web']
   assert.ok(config)
   const clock = createClock()
   const context = { now: clock.now, log: createMemoryLog(), fetch, ...transports }
-  return { clock, cache: createTopologyCache({ topology: 'web', config, loaders: portableSources, context }) }
+  const options = { topology: 'web', config, loaders: portableSources, context, freshWaitMs: Infinity }
+  return { clock, cache: createTopologyCache(options) }
 }
 
 async function serveCloudmap(t: TestContext) {
