@@ -86,7 +86,8 @@ for (const kind of HOSTS) {
 
     for (const live of [true, false]) {
       const title = `work beside a service and a gateway of the last release with live: ${live}, through an upgrade`
-      it(title, { skip: missingCommit() }, async (t) => {
+      // A `join` that fails waits for the manual clock, so without a timeout it would hang the test.
+      it(title, { skip: missingCommit(), timeout: 180_000 }, async (t) => {
         const { root } = await unpackReleased(t)
         const { join: joinWith } = await import(joinPath(root, 'clients/typescript/index.ts'))
         const { start, restart } = await openHost(t, kind, { source: root })
