@@ -17,8 +17,8 @@ const SHOWN_FAULTS = 10
 const MAX_SHOWN = 2_000
 
 const ROOT = join(import.meta.dirname, '../../..')
-// Without the stories, which read files, and the meshes with caches, which take minutes.
-const FILES = ['test/core/**/!(stories|caches.world).test.ts', 'test/lab/runtimes/!(*.world).test.ts']
+// Without the stories, which read files, the slow tests, which start programs, and the caches, which take minutes.
+const FILES = ['test/core/**/!(stories|*.slow|caches.world).test.ts', 'test/lab/runtimes/!(*.world).test.ts']
 
 const execute = promisify(execFile)
 
