@@ -9,9 +9,8 @@ updates:
     cooldown:
       default-days: 7
     ignore:
-      # Version 15 no longer supports Node.js 20.
-      - dependency-name: commander
-        update-types: [version-update:semver-major]
+      # The test of the message on an unsupported Node.js.
+      - dependency-name: node-unsupported
       # The tests of the oldest versions that a program may have.
       - dependency-name: '*-oldest'
     groups:

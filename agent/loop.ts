@@ -6,7 +6,6 @@ import { plan } from '../core/plan/plan.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { guardLog, requireClock } from '../runtime/guards.ts'
 import type { Log } from '../runtime/log.ts'
-import { requireModernRuntime } from '../runtime/require-runtime.ts'
 import { driverOf } from './distributions/adapter.ts'
 import { DISCOVER_TIMEOUT_MS, discover, type Discovery } from './run/discover.ts'
 import { createEvents, type Events } from './run/events.ts'
@@ -48,7 +47,6 @@ export interface AgentLoop {
 
 /** Creates the loop of an agent. It does nothing before `open` or `discover`. */
 export function assembleLoop(initial: Config, seams: HostSeams): AgentLoop {
-  requireModernRuntime('rollcall/agent')
   let config = initial
   const clock = requireClock(seams.clock)
   const given = seams.driver ?? (seams.distribution && driverOf(seams.distribution))

@@ -4,7 +4,6 @@ import { once } from 'node:events'
 import { createServer, isIP, isIPv6, type Server } from 'node:net'
 import { describeError, RollcallError } from '../core/common/error.ts'
 import { basenameOf, hostOf, type NodeName } from '../core/model/node-name.ts'
-import { requireModernRuntime } from '../runtime/require-runtime.ts'
 import { guardLog, requireClock } from '../runtime/guards.ts'
 import type { Log } from '../runtime/log.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -158,7 +157,6 @@ const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }
  * await node.stop()
  */
 export async function startMember(options: MemberOptions): Promise<MemberNode> {
-  requireModernRuntime('rollcall/beam')
   const { name, hidden = true, stepTimeoutMs } = options
   const log = guardLog(options.log ?? SILENT)
   const clock = requireClock(options.clock)

@@ -1,18 +1,14 @@
 #!/usr/bin/env node
 // The entry of the `rollcall` command. It prepares the runtime, and then loads only the code that the given command needs.
 // npm installs the package on an older Node.js too and only warns. Without this check, the user would see a syntax error.
-const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
-if (major < 20 || (major === 20 && minor < 19)) {
-  process.stderr.write(
-    `rollcall needs Node.js 20.19 or later, but this is ${process.version}. Install a newer Node.js.\n`,
-  )
+if (Number.parseInt(process.versions.node, 10) < 26) {
+  process.stderr.write(`rollcall needs Node.js 26 or later, but this is ${process.version}. Install a newer Node.js.\n`)
   process.exit(2)
 }
-if (major < 22) await import('./shims.ts').then(({ installShims }) => installShims())
 const [, script = '', ...args] = process.argv
 const { HOME, XDG_CACHE_HOME = HOME && `${HOME}/.cache` } = process.env
 // Node caches its compiled code here for the next start. Its default directory is in /tmp, where other users could plant their own code.
-// Node.js 20 has no such cache.
+// Deno has no such cache.
 if (XDG_CACHE_HOME && !script.endsWith('.ts')) {
   process.getBuiltinModule('node:module').enableCompileCache?.(`${XDG_CACHE_HOME}/rollcall`)
 }

@@ -57,7 +57,6 @@ export function withDeadline<T>(
   { expected, ...limit }: DeadlineOptions,
 ): Promise<T> {
   return withTimeout(limit, (signal) => {
-    // The client also runs on Node.js 20, which lacks `Promise.withResolvers`.
     const aborted = new Promise<never>((_resolve, reject) => {
       const end = () => reject(errorOf(signal, { ...limit, expected }))
       if (signal.aborted) end()

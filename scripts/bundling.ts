@@ -55,7 +55,7 @@ export const COMMAND_BUNDLE = {
   bundle: true,
   minify: true,
   platform: 'node',
-  target: 'node20.19',
+  target: 'node26',
   // Prefer ES modules: esbuild can tree-shake them, which halves the EC2 client.
   mainFields: ['module', 'main'],
   // The AWS clients import bowser only in browsers. OpenTelemetry loads getMachineId only to detect the host id, which rollcall never requests.

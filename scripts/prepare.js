@@ -2,7 +2,7 @@
 import { execSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { sep } from 'node:path'
-import { fail, ROOT, setUpNode } from './setup.js'
+import { fail, ROOT, requireSupportedNode } from './setup.js'
 
 // npm sets this variable while it prepares a clone, and deletes the clone afterwards.
 const isClone = '_PACOTE_NO_PREPARE_' in process.env
@@ -20,7 +20,7 @@ if (ROOT.split(sep).includes('node_modules')) {
   )
 }
 
-setUpNode()
+requireSupportedNode()
 
 // `npm ci --omit=dev` installs no build tools. An existing dist/ can stay, because `npm pack` rebuilds it anyway.
 const canBuild = !existsSync('dist') && existsSync('node_modules/esbuild')

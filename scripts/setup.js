@@ -1,19 +1,15 @@
-// Installs what the scripts of a clone need. This is JavaScript, because the Node.js that starts it may be unable to run TypeScript.
+// Installs what the scripts of a clone need. This is JavaScript, so that it can refuse a Node.js that is too old to run
+// TypeScript.
 import { spawnSync } from 'node:child_process'
-import { existsSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 export const ROOT = fileURLToPath(new URL('..', import.meta.url))
 
-// For machines whose own Node.js cannot run TypeScript. npm puts node_modules/.bin first in the PATH of every script, so all of them use it.
-const LOCAL_NODE_VERSION = '24.21.0'
-const LOCAL_NODE = join(ROOT, 'node_modules/node/bin', process.platform === 'win32' ? 'node.exe' : 'node')
-const usesLocalNode = !process.features.typescript || process.execPath === LOCAL_NODE
-const node = usesLocalNode ? LOCAL_NODE : process.execPath
 const TESTS = join(ROOT, 'test')
 const MODULES = join(ROOT, 'node_modules')
-const { dependencies, devDependencies } = readJson(join(ROOT, 'package.json'))
+const { dependencies, devDependencies, engines } = readJson(join(ROOT, 'package.json'))
 // The unit tests load only these development dependencies. The others take 90 MB.
 const UNIT_TEST_PACKAGES = Object.fromEntries(
   ['esbuild', 'modern-tar', 'pg', 'smol-toml'].map((name) => [name, devDependencies[name]]),
@@ -26,37 +22,38 @@ const NPM_FLAGS = '--no-audit --no-fund --loglevel=error --dry-run=false --globa
 /**
  * Installs whatever is missing, and says so in one line. `withTests` adds what the unit tests need, and `withTools`
  * all other development dependencies, in package.json and test/package.json.
- * Returns the path of a Node.js that runs TypeScript. Exits with 1 if npm fails.
+ * Exits with 1 if Node.js is too old or npm fails.
  */
 export function setUp({ withTests, withTools }) {
-  const lacksNode = !existsSync(node)
+  requireSupportedNode()
   const lacksPackages = !hasPackages(ROOT, neededPackages({ withTests, withTools }))
   const lacksLibraries = withTests && !hasPackages(TESTS, readJson(join(TESTS, 'package.json')).dependencies)
   const lacksTools = withTools && !hasPackages(TESTS, readJson(join(TESTS, 'package.json')).devDependencies)
   const missing = [
     lacksPackages && 'the dependencies',
-    lacksNode && `Node.js ${LOCAL_NODE_VERSION} (${process.version} cannot run TypeScript)`,
     lacksLibraries && 'the test libraries',
     lacksTools && 'the test tools (350 MB)',
   ].filter(Boolean)
-  if (missing.length === 0) return node
+  if (missing.length === 0) return
 
   process.stderr.write(`Installing ${new Intl.ListFormat('en').format(missing)} into this clone. This happens once.\n`)
+  // NODE_ENV=production would make npm omit the development dependencies, unless they are included by name.
   // In a clone that has packages already, the smaller install would delete the other development dependencies.
   if (withTests && !withTools && !existsSync(MODULES)) installForUnitTests()
-  else if (lacksPackages || lacksNode) installAll()
+  else if (lacksPackages) npm('ci --include=dev --ignore-scripts', ROOT)
   if (lacksLibraries || lacksTools) npm(withTools ? 'ci --include=dev' : 'ci --omit=dev', TESTS)
-  return node
 }
 
-/** Installs only the local Node.js, if this one cannot run TypeScript. */
-export function setUpNode() {
-  if (!existsSync(node)) installLocalNode()
+/** Exits with 1 if this Node.js is older than `engines` allows. npm only warns of that. */
+export function requireSupportedNode() {
+  const oldest = Number(engines.node.replace('>=', ''))
+  if (Number.parseInt(process.versions.node, 10) >= oldest) return
+  fail(`rollcall needs Node.js ${oldest} or later, but this is ${process.version}. Install a newer Node.js.`)
 }
 
-/** The environment in which `node` is the Node.js that runs TypeScript. */
+/** The environment in which `node` is this Node.js. */
 export function environment() {
-  return { ...process.env, PATH: [dirname(node), process.env.PATH].join(delimiter) }
+  return { ...process.env, PATH: [dirname(process.execPath), process.env.PATH].join(delimiter) }
 }
 
 /** Prints the message and exits with 1. */
@@ -91,27 +88,10 @@ function readJson(file) {
   return existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : undefined
 }
 
-function installAll() {
-  // NODE_ENV=production would make npm omit the development dependencies. `npm ci` would delete the local Node.js.
-  if (usesLocalNode) installLocalNode('--include=dev')
-  else npm('ci --include=dev --ignore-scripts', ROOT)
-}
-
 function installForUnitTests() {
   const packages = Object.entries(UNIT_TEST_PACKAGES).map(([name, version]) => `${name}@${version}`)
   // --save-prod exempts the named packages from --omit=dev. --no-save keeps package.json and the lock file.
-  const flags = `--omit=dev --save-prod ${packages.join(' ')}`
-  if (usesLocalNode) installLocalNode(flags)
-  else npm(`install --no-save --ignore-scripts ${flags}`, ROOT)
-}
-
-/** Also installs the packages of the lock file that are missing. */
-function installLocalNode(flags = '') {
-  npm(`install --no-save ${flags} node@${LOCAL_NODE_VERSION}`, ROOT)
-  if (existsSync(LOCAL_NODE)) return
-  // Otherwise the next npm would consider the package installed, and never run its install script.
-  rmSync(join(ROOT, 'node_modules/node'), { recursive: true, force: true })
-  fail('Node.js was not installed, probably because npm has ignore-scripts set. Unset it, or use Node.js 22.18 or later.')
+  npm(`install --no-save --ignore-scripts --omit=dev --save-prod ${packages.join(' ')}`, ROOT)
 }
 
 function npm(command, cwd) {

@@ -42,14 +42,6 @@ async function importFile(file: string, fail: MakeConfigError): Promise<ModuleEx
   try {
     return await import(pathToFileURL(file).href)
   } catch (cause) {
-    if (
-      (cause as NodeJS.ErrnoException | undefined)?.code === 'ERR_UNKNOWN_FILE_EXTENSION' &&
-      /\.[cm]?ts$/.test(file) &&
-      !process.features.typescript
-    ) {
-      const need = `a plugin in TypeScript needs Node.js 22.18 or later, but this is ${process.version}`
-      throw fail(`${need}. Update Node.js, or compile the plugin to JavaScript`)
-    }
     throw fail(`cannot load the plugin: ${reasonOf(cause)}`)
   }
 }

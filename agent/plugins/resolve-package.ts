@@ -8,7 +8,7 @@ import { moduleResolve } from 'import-meta-resolve'
 import { firstLine } from '../../core/common/excerpt.ts'
 import { isSourcePath } from '../../core/sources/custom.ts'
 
-// The export conditions of `import`. Node.js has `module-sync` since 20.19.
+// The export conditions of `import`.
 const CONDITIONS = new Set(['node', 'import', 'module-sync'])
 
 /** The file to import, or a sentence that says why there is none. */

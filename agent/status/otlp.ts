@@ -92,8 +92,7 @@ function createExporter(log: Log): PushMetricExporter {
 function proxyNote(env: NodeJS.ProcessEnv): string {
   const endpoint = env['OTEL_EXPORTER_OTLP_METRICS_ENDPOINT'] || env['OTEL_EXPORTER_OTLP_ENDPOINT'] || ''
   const variable = proxyVariable(/^https:/i.test(endpoint), env)
-  // This flag came with the proxy support of Node.js, in 22.21 and 24.5.
-  if (variable === undefined || !process.allowedNodeEnvironmentFlags.has('--use-env-proxy')) return ''
+  if (variable === undefined) return ''
   try {
     return ` Unless NO_PROXY lists the collector, the request went through ${proxyIn(variable, env).name}.`
   } catch (error) {

@@ -25,13 +25,6 @@ export interface ProjectConfig {
   readonly directory?: string
 }
 
-/** The rollcall and the Node.js that run `init`. */
-export interface Installation {
-  readonly archive: PackageArchive
-  /** Whether this Node.js runs TypeScript. Such a version also runs wrangler, the CDK app and `node:sqlite`. */
-  readonly runsTypeScript: boolean
-}
-
 /** The content of a directory that deploys a function. Its paths and commands are relative to that directory. */
 interface FunctionDirectory extends InitOutput {
   /** The npm packages that it needs besides rollcall. */
@@ -53,9 +46,6 @@ export interface HostOutput extends InitOutput {
 
 /** The part of the manual about `alert` and `?strict`. */
 export const ALERT_GUIDE = 'docs/reference/monitoring.md#a-dead-cluster'
-
-// npx and npm start put the commands of a directory's packages first in the PATH, so they run on this Node.js.
-const LOCAL_NODE_VERSION = '24.21.0'
 
 /** The directory of an app's first deployment on a host. */
 export function mainDirectory(host: FunctionHost): string {
@@ -89,22 +79,19 @@ export function withoutLiteralSecrets(written: RawConfig, { file, env }: Project
 export function packageDirectory(
   name: string,
   { packages, manifest, files, notes, next }: FunctionDirectory,
-  { archive, runsTypeScript }: Installation,
+  archive: PackageArchive,
 ): HostOutput {
   const dependencies = { rollcall: `file:${archive.file}`, ...packages }
-  const needs = runsTypeScript
-    ? { engines: { node: '>=22.18' }, dependencies }
-    : { dependencies: { ...dependencies, node: LOCAL_NODE_VERSION }, allowScripts: { node: true } }
+  const engines = { node: '>=26' }
   const all = {
-    'package.json': jsonText({ name, private: true, type: 'module', ...manifest, ...needs }),
+    'package.json': jsonText({ name, private: true, type: 'module', ...manifest, engines, dependencies }),
     ...files,
     // Many projects ignore *.tgz, and this directory cannot be installed without it.
     '.gitignore': `${files['.gitignore'] ?? ''}!rollcall-*.tgz\n`,
   }
-  const nodeNote = `The commands in ${name} need Node.js 22.18 or later, so npm install also puts Node.js ${LOCAL_NODE_VERSION} there.`
   const first = {
     files: Object.fromEntries(Object.entries(all).map(([path, text]) => [`${name}/${path}`, text])),
-    notes: runsTypeScript ? notes : [...notes, nodeNote],
+    notes,
     next: [`cd ${name}`, 'npm install', ...next],
   }
   return { ...withArchive(first, name, archive), directory: name }

@@ -32,8 +32,8 @@ export async function generateFunctionFiles(host: FunctionHost, context: Functio
   const files = openProject(context.directory)
   const project = await readProject(files, (module) => strategyNamed(module)?.library)
   const { notes: originNotes, ...origin } = await findOrigin({ ...context, host, files, app: project.name })
-  const installation = { archive: await context.pack(), runsTypeScript: Boolean(process.features.typescript) }
-  const generated = GENERATORS[host]({ ...origin, env, flag, files }, installation)
+  const archive = await context.pack()
+  const generated = GENERATORS[host]({ ...origin, env, flag, files }, archive)
   const { directory, served, tokens = [], next } = generated
   const isEnvironment = origin.directory !== undefined
   const hasRegistry = served !== undefined && topologiesWithRegistry(served).length > 0
@@ -48,7 +48,7 @@ export async function generateFunctionFiles(host: FunctionHost, context: Functio
     ? undefined
     : clientSteps({ host, directory, served, project, release: readRelease(files, project) })
   const isJavaScript = isJavaScriptProject(files)
-  const tarball = installation.archive.file
+  const tarball = archive.file
   const app = client && isJavaScript ? javascriptSteps({ directory, tarball, served, files }) : client
   const [where, url] =
     host === 'serve'

@@ -10,13 +10,13 @@ import {
   ALERT_GUIDE,
   type HostOutput,
   type ProjectConfig,
-  type Installation,
   jsonText,
   mainDirectory,
   nameFunction,
   packageDirectory,
   withoutLiteralSecrets,
 } from './function-directory.ts'
+import type { PackageArchive } from './package-archive.ts'
 import { TEMPLATES } from './templates.ts'
 
 const scheduledNotes = (directory: string): string[] => [
@@ -31,7 +31,7 @@ const scheduledNotes = (directory: string): string[] => [
  * Generates the directory for `cdk deploy`. A controller config without `auth` gets a schedule, and any other config a function URL. Throws `config`
  * if it cannot work on Lambda.
  */
-export function lambdaFiles(given: ProjectConfig, installation: Installation): HostOutput {
+export function lambdaFiles(given: ProjectConfig, archive: PackageArchive): HostOutput {
   const { raw: written, file, directory = mainDirectory('lambda') } = given
   const isScheduled = isScheduledConfig(written)
   const { name, notes: nameNotes } = nameFunction(given, isScheduled ? 'scheduled' : 'lambda')
@@ -60,7 +60,7 @@ export function lambdaFiles(given: ProjectConfig, installation: Installation): H
     ],
   }
   return {
-    ...packageDirectory(directory, content, installation),
+    ...packageDirectory(directory, content, archive),
     warnings,
     tokens,
     ...(!isScheduled && { served: deployed.raw }),

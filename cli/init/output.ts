@@ -41,7 +41,7 @@ export const DIRECTORY = 'rollcall'
 
 /** The Dockerfile of the controller's image. It installs the tarball in the same directory, and with `hasConfig` copies the config there too. */
 export function dockerfileFor({ file }: PackageArchive, { hasConfig }: { readonly hasConfig: boolean }): string {
-  return `FROM node:24-alpine
+  return `FROM node:26-alpine
 # For the state. A new volume gets the owner of the directory that it is mounted on.
 RUN mkdir /var/lib/rollcall && chown 1000:1000 /var/lib/rollcall
 COPY ${file} /tmp/

@@ -86,7 +86,7 @@ function pathsOf(root: string, name: string): string[] {
 
 /**
  * The files below a directory, as sorted paths relative to it, with `/` as separator. Follows symbolic links, and skips hidden entries and
- * those that cannot be read. It stands in for `fs.globSync`, which Node.js 20 lacks.
+ * those that cannot be read.
  */
 function listFiles(directory: string): string[] {
   return (unlessUnreadable(() => readdirSync(directory)) ?? [])

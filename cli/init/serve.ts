@@ -6,7 +6,6 @@ import { DEPLOYMENT_FIELD } from '../shared/function-project.ts'
 import { configForHost, functionConfigText } from './function-config.ts'
 import {
   type HostOutput,
-  type Installation,
   mainDirectory,
   monitorNotes,
   nameFunction,
@@ -15,13 +14,14 @@ import {
   withoutLiteralSecrets,
 } from './function-directory.ts'
 import { CONFIG } from './output.ts'
+import type { PackageArchive } from './package-archive.ts'
 
 // systemd sets the variable, so the same config runs under infra/systemd/function.service, where /etc is read-only.
 const STORE = { store: 'sqlite', file: '${STATE_DIRECTORY:-.}/rollcall.db' }
 const HOSTING = 'For TLS and systemd, see docs/guides/self-hosting.md.'
 
 /** Generates the directory for `npm start`. Throws `config` if `rollcall serve` would refuse the config. */
-export function serveFiles(given: ProjectConfig, installation: Installation): HostOutput {
+export function serveFiles(given: ProjectConfig, archive: PackageArchive): HostOutput {
   const { directory = mainDirectory('serve'), file } = given
   const { raw, notes, tokens } = configForHost(given.raw, STORE)
   const deployed = withoutLiteralSecrets(functionPart(raw), given)
@@ -43,5 +43,5 @@ export function serveFiles(given: ProjectConfig, installation: Installation): Ho
     next: [...variablesOf(JSON.stringify(deployed.raw)).map((name) => `export ${name}=...`), 'npm start'],
   }
   const warnings = (config.warnings ?? []).map(({ message }) => message)
-  return { ...packageDirectory(directory, content, installation), served: deployed.raw, tokens, warnings }
+  return { ...packageDirectory(directory, content, archive), served: deployed.raw, tokens, warnings }
 }

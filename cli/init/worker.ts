@@ -7,7 +7,6 @@ import { configForHost, functionConfigText } from './function-config.ts'
 import {
   type HostOutput,
   type ProjectConfig,
-  type Installation,
   mainDirectory,
   monitorNotes,
   nameFunction,
@@ -15,6 +14,7 @@ import {
   withoutLiteralSecrets,
 } from './function-directory.ts'
 import { CONFIG } from './output.ts'
+import type { PackageArchive } from './package-archive.ts'
 import { TEMPLATES } from './templates.ts'
 
 /** The check uses a function that wrangler calls experimental, so this pins the version that the tests use. */
@@ -24,7 +24,7 @@ const FREE_PLAN =
   "Cloudflare's free plan allows 100,000 requests a day for each account, which is about ten nodes. Beyond that, no new node finds its peers."
 
 /** Generates the directory for `wrangler deploy`. Throws `config` if the config cannot work on a Worker. */
-export function workerFiles(given: ProjectConfig, installation: Installation): HostOutput {
+export function workerFiles(given: ProjectConfig, archive: PackageArchive): HostOutput {
   const { directory = mainDirectory('worker') } = given
   const { raw, notes, tokens } = configForHost(given.raw, { store: 'durable-object' })
   const deployed = withoutLiteralSecrets(functionPart(raw), given)
@@ -49,7 +49,7 @@ export function workerFiles(given: ProjectConfig, installation: Installation): H
       `${wranglerCommand('deploy')}${required.length > 0 ? ' --secrets-file .dev.vars' : ''}`,
     ],
   }
-  return { ...packageDirectory(directory, content, installation), served: deployed.raw, tokens }
+  return { ...packageDirectory(directory, content, archive), served: deployed.raw, tokens }
 }
 
 function settingsText(name: string, secrets: readonly string[]): string {

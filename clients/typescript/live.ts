@@ -32,7 +32,7 @@ type RequestHeaders = Record<string, string>
 const RESPONSE_MS = 2_000
 // While sockets fail, the renewals between two attempts double up to this.
 const MAX_SPACING = 8
-const UNSUPPORTED = 'this runtime has no WebSocket that can send headers (use Node.js 22 or later, Bun or Deno)'
+const UNSUPPORTED = 'this runtime has no WebSocket that can send headers (use Node.js, Bun or Deno)'
 const REFUSED = 'a WebSocket does not work here (check that each proxy passes on the Upgrade header)'
 
 /** Creates the transport. It opens no socket before the first renewal. */
@@ -81,7 +81,7 @@ export function createLiveTransport({ id, onPush, onUnavailable, clock, signal }
       hasWorked = true
       if (socket === opened) receive(String(data))
     })
-    // Node.js 22 reports a refused handshake only as an error.
+    // A runtime may report a refused handshake only as an error.
     for (const type of ['close', 'error']) {
       opened.addEventListener(type, () => {
         if (socket !== opened) return
@@ -133,7 +133,7 @@ export function createLiveTransport({ id, onPush, onUnavailable, clock, signal }
   }
 }
 
-/** Undefined on Node.js 20, which has no `WebSocket`, and in a browser, whose `WebSocket` takes no headers. */
+/** Undefined if the runtime has no `WebSocket` that takes headers, as in a browser. */
 function tryToOpen(url: string, headers: RequestHeaders): WebSocket | undefined {
   try {
     return new WebSocket(url, { headers })

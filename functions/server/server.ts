@@ -5,7 +5,6 @@ import { createAdaptorServer } from '@hono/node-server'
 import { formatHostPort } from '../../core/common/host-port.ts'
 import type { FunctionConfig } from '../../core/config/function-config.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
-import { requireModernRuntime } from '../../runtime/require-runtime.ts'
 import { guardLog } from '../../runtime/guards.ts'
 import { listenOn } from '../../runtime/listen.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -49,7 +48,6 @@ const KEEP_ALIVE_MS = 135_000
 
 /** Starts the server. It throws as `serve` of functions/node.ts. */
 export async function startServer(options: ServeOptions): Promise<ReloadableServer> {
-  requireModernRuntime('rollcall/functions/node')
   const sqlite = createSqliteStores(options.folder)
   try {
     return await start(options, sqlite)

@@ -81,7 +81,7 @@ function storageOf(database: Sqlite.DatabaseSync): ObjectStorage {
   }
 }
 
-/** After some errors, such as a full disk, SQLite has already rolled back. Node.js 22.13 has no `isTransaction`. */
+/** After some errors, such as a full disk, SQLite has already rolled back. */
 function rollBack(database: Sqlite.DatabaseSync): void {
   try {
     database.exec('ROLLBACK')
@@ -138,20 +138,12 @@ function openDatabase(path: string): Sqlite.DatabaseSync {
   }
 }
 
-/** Loads the module without its warning that it is experimental: it would be the first line that every user sees. */
 function loadSqlite(): typeof Sqlite {
-  // oxlint-disable-next-line typescript/unbound-method -- it is only saved and restored
-  const { emitWarning } = process
-  process.emitWarning = () => {}
-  try {
-    const module = process.getBuiltinModule('node:sqlite') as typeof Sqlite | undefined
-    if (module !== undefined) return module
-  } finally {
-    process.emitWarning = emitWarning
-  }
+  const module = process.getBuiltinModule('node:sqlite') as typeof Sqlite | undefined
+  if (module !== undefined) return module
   throw new RollcallError(
     'store_not_opened',
-    'The SQLite store needs node:sqlite (Node.js 22.13 or later). Upgrade the runtime, or set store: memory.',
+    'The SQLite store needs node:sqlite, which this runtime lacks. Upgrade the runtime, or set store: memory.',
   )
 }
 

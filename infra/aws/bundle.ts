@@ -36,7 +36,7 @@ export async function bundle(directory: string, entry = join(import.meta.dirname
     minify: true,
     format: 'esm',
     platform: 'node',
-    target: 'node24',
+    target: 'node26',
     // Prefer ES modules, which esbuild can tree-shake. That halves the bundle.
     mainFields: ['module', 'main'],
     plugins: [nodeModules, usedParts],

@@ -86,7 +86,7 @@ export function createStack(
   // Lambda accepts whole seconds only.
   const timeout = Duration.seconds(Math.ceil(workload.timeoutMs(deployment) / 1_000))
   const lambda = new LambdaFunction(stack, 'Function', {
-    runtime: Runtime.NODEJS_24_X,
+    runtime: Runtime.NODEJS_26_X,
     architecture: Architecture.ARM_64,
     handler: 'index.handler',
     code: Code.fromAsset(code),

@@ -1,5 +1,5 @@
 # docker build -f infra/docker/Dockerfile -t rollcall .
-FROM --platform=$BUILDPLATFORM node:24-bookworm-slim AS build
+FROM --platform=$BUILDPLATFORM node:26-bookworm-slim AS build
 WORKDIR /src
 COPY package.json package-lock.json ./
 # The build needs no install scripts, and the image already has Node.
@@ -11,7 +11,7 @@ RUN npm pack --pack-destination /tmp && tar -xzf /tmp/rollcall-*.tgz -C /tmp \
   && mkdir -p /tmp/own /tmp/bin && ln -s ../../../opt/rollcall/dist/agent/cli.js /tmp/bin/rollcall
 
 # This stage runs nothing, so it can be cross-built for other CPU architectures without emulation.
-FROM node:24-alpine
+FROM node:26-alpine
 COPY --from=build /tmp/package /opt/rollcall
 COPY --from=build /tmp/bin /usr/local/bin
 COPY --from=build --chown=1000:1000 /tmp/own /etc/rollcall

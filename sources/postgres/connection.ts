@@ -157,7 +157,7 @@ async function loadPems(options: ConnectionOptions, { files, trustsSystem }: Pos
   if (files.key) options.key = await readPem(files.key, 'key')
   if (files.ca && options.rejectUnauthorized !== false) options.ca = await readPem(files.ca, 'certificate')
   const tls = process.getBuiltinModule('node:tls')
-  // Node.js can read the store of the system since 22.15.
+  // Not every runtime can read the system's certificate store.
   if (trustsSystem && 'getCACertificates' in tls) {
     options.ca = [...tls.getCACertificates('default'), ...tls.getCACertificates('system')]
   }

@@ -145,7 +145,7 @@ describe('the secret options of a plugin are hidden', () => {
 })
 
 it('no file or note of init worker and init lambda has a part of a secret', () => {
-  const installation = { archive: { tag: '1', file: 'rollcall-1.tgz', bytes: Buffer.of() }, runsTypeScript: true }
+  const archive = { tag: '1', file: 'rollcall-1.tgz', bytes: Buffer.of() }
   const files = openProject(import.meta.dirname)
   const written = new Set<string>()
   for (const path of secretOptions) {
@@ -159,7 +159,7 @@ it('no file or note of init worker and init lambda has a part of a secret', () =
       ]) {
         let output: string
         try {
-          output = JSON.stringify(generate({ raw, file: 'rollcall.yaml', env: {}, files }, installation))
+          output = JSON.stringify(generate({ raw, file: 'rollcall.yaml', env: {}, files }, archive))
           written.add(path.join('.'))
         } catch (error) {
           assert.equal(error.code, 'config', error.stack)

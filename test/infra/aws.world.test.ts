@@ -289,7 +289,7 @@ describe('the stack', { skip: missingCdk() }, async () => {
     const lambda = only(made, 'AWS::Lambda::Function')
     assert.deepEqual(
       [lambda.Runtime, lambda.Architectures, lambda.Handler, lambda.Timeout, lambda.MemorySize],
-      ['nodejs24.x', ['arm64'], 'index.handler', 15, 512],
+      ['nodejs26.x', ['arm64'], 'index.handler', 15, 512],
     )
     assert.deepEqual(lambda.Environment, { Variables: { ROLLCALL_CONFIG: read([DNS]).config } })
     assert.equal('ReservedConcurrentExecutions' in lambda, false)

@@ -7,17 +7,18 @@ import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import manifest from '../../package.json' with { type: 'json' }
+import { createDirectory } from '../support/directory.ts'
 import { isFull } from '../support/suites.ts'
 import { until } from '../support/until.ts'
 import { copyClone } from './clone.ts'
 import { run } from './installed.ts'
-import { oldestNode, promisedNodes } from './nodes.ts'
+import { oldestNode, promisedNodes, unsupportedNode } from './nodes.ts'
 
 // Long enough for an install with an empty cache.
 const PATIENCE = { timeoutMs: 600_000 }
 
 // `npm test` in a fresh clone is what .ci/run itself does.
-for (const { version, bin, missing } of [oldestNode(), ...(isFull ? promisedNodes() : [])]) {
+for (const { version, bin, missing } of isFull ? promisedNodes() : [oldestNode()]) {
   describe(`a fresh clone on Node ${version}`, { skip: missing }, () => {
     let top = ''
     let clone = ''
@@ -96,3 +97,17 @@ for (const { version, bin, missing } of [oldestNode(), ...(isFull ? promisedNode
     })
   })
 }
+
+const unsupported = unsupportedNode()
+
+describe(`a fresh clone on Node ${unsupported.version}`, { skip: unsupported.missing }, () => {
+  for (const script of ['demo', 'prepare']) {
+    it(`npm run ${script} names the Node.js that it needs, and installs nothing`, async (t) => {
+      const cwd = await createDirectory(t)
+      await copyClone(cwd)
+      const running = run(['npm', 'run', script], { cwd, bin: unsupported.bin })
+      await assert.rejects(running, /needs Node\.js 26 or later, but this is v20/)
+      assert.equal(existsSync(join(cwd, 'node_modules')), false)
+    })
+  }
+})

@@ -18,8 +18,6 @@ export interface Command {
   readonly program: () => readonly [string, ...string[]]
   /** Whether it runs without the rest of the package, as the single executable does. */
   readonly isAlone?: boolean
-  /** Whether its Node cannot run a plugin in TypeScript. */
-  readonly lacksTypeScript?: boolean
   readonly env?: () => Readonly<Record<string, string>>
 }
 
@@ -47,7 +45,7 @@ export const ALONE = {
   agent: { listen: '127.0.0.1:0' },
 }
 
-// Messages that show a mistake in the bundle, never a network failure. Node 22 has warnings that a user must not see either.
+// Messages that show a mistake in the bundle, never a network failure. A user must not see Node's warnings either.
 const BUG =
   /Internal error:|ExperimentalWarning|dynamic require|is not a (function|constructor)|is not defined|\bundefined\b|cannot (find|read)/i
 

@@ -100,7 +100,7 @@ describe('a CommonJS project', { skip: missing || missingTools() || oldestNode()
   })
 
   const [bun, deno] = ['Bun', 'Deno'].map((name) => hosts().find((host) => host.name === name))
-  const nodes = [oldestNode(), ...promisedNodes()]
+  const nodes = promisedNodes()
   const runDeno = ['env', 'DENO_NO_UPDATE_CHECK=1', deno.program, 'run', '-A', '--unstable-detect-cjs']
   for (const { name, command, skip } of [
     ...nodes.map((node) => ({ name: `Node ${node.version}`, command: [`${node.bin}/node`], skip: node.missing })),

@@ -18,7 +18,7 @@ import { serveAws } from '../support/aws-server.ts'
 import { hosts } from '../lab/runtimes/hosts.ts'
 import { synth } from './function-hosts.ts'
 import { installPackage, installProject, run } from './installed.ts'
-import { oldestNode, promisedNodes } from './nodes.ts'
+import { promisedNodes } from './nodes.ts'
 
 // wrangler reads these variables when it is loaded. They keep the tests off the network.
 Object.assign(process.env, { CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND_METRICS: 'false' })
@@ -104,8 +104,7 @@ describe('the programs of the guides, beside the installed package', { skip: mis
   })
 })
 
-// On the oldest Node, the directories bring a newer one for their tools, so they share no install.
-const users = [...(isFull ? [oldestNode()] : []), current]
+const users = isFull ? nodes : [current]
 
 for (const node of users)
   describe(`the directories that rollcall init writes, on Node ${node.version}`, {

@@ -13,7 +13,7 @@ import { ALONE, checkFirstSteps, statusUrl } from './command.ts'
 import { checkLibrary, checkTypes, writeConsumer } from './library.ts'
 import { type Image, replayDockerfile } from './image.ts'
 import { commandOf, installPackage, run } from './installed.ts'
-import { oldestNode, promisedNodes } from './nodes.ts'
+import { promisedNodes, unsupportedNode } from './nodes.ts'
 import { startSurroundings, type Surroundings } from './surroundings.ts'
 import { checkWholeCommand } from './whole-command.ts'
 
@@ -21,8 +21,8 @@ const BINARY = fileURLToPath(new URL('../../scripts/binary.ts', import.meta.url)
 
 const skip = missingPrograms('erl', 'openssl', 'moto_server', 'postgres')
 const nodes = promisedNodes()
-const oldest = oldestNode()
-const [, { bin }] = nodes
+const [oldest, { bin }] = nodes
+const unsupported = unsupportedNode()
 const installed = await installPackage(oldest.missing ? bin : oldest.bin)
 const top = await mkdtemp(join(tmpdir(), 'rollcall-everywhere-'))
 after(async () => {
@@ -50,51 +50,24 @@ describe('the packed package', { skip: installed.missing }, () => {
     describe(`on Node ${node.version}`, { skip: node.missing || skip }, () => {
       // package.world.test.ts has the library on this Node.js.
       if (node.bin !== bin) checkLibrary(installed, node)
-      if (isFull || node.bin === bin) checkWholeCommand(commandOf(installed, node), surroundings)
+      checkWholeCommand(commandOf(installed, node), surroundings)
     })
   }
 
-  describe(`on Node ${oldest.version}`, { skip: oldest.missing || skip }, () => {
-    const command = { ...commandOf(installed, oldest), lacksTypeScript: true }
-    checkWholeCommand(command, surroundings)
+  it('logs no Node.js warning when a controller dials many nodes at once', { skip: oldest.missing }, async () => {
+    const listed = Array.from({ length: 15 }, (_, index) => `n${index}@127.0.0.1`)
+    const distribution = { beam: { mode: 'controller', cookie: 'c', port: await freePort() } }
+    const topologies = { web: { sources: [{ static: { nodes: listed } }] } }
+    await writeFile(join(top, 'rollcall.yaml'), JSON.stringify({ distribution, topologies }))
+    const agent = startCli(['agent'], { cwd: top, program: commandOf(installed, oldest).program() })
+    await agent.says(/dial_failed/).finally(() => agent.child.kill())
+    assert.doesNotMatch((await agent.ended).stderr, /^\(node:/m)
+  })
 
-    /** Runs a command that must fail because of this source, and returns its message. */
-    async function refusalOf(name: string, source: object): Promise<string> {
-      await writeFile(join(top, 'rollcall.yaml'), JSON.stringify({ topologies: { web: { sources: [source] } } }))
-      const { code, stderr } = await runCli(name.split(' '), { cwd: top, program: command.program() })
-      assert.notEqual(code, 0)
-      return stderr
-    }
-
-    it('says that the SQLite store and a plugin in TypeScript need a newer Node', async () => {
-      await writeFile(join(top, 'plugin.ts'), 'export default { look(): void {} }')
-      assert.match(await refusalOf('look', { './plugin.ts': {} }), /TypeScript.*Node\.js 22\.18/)
-      assert.match(await refusalOf('serve --port 0', { registry: { store: 'sqlite' } }), /SQLite.*Node\.js 22\.13/i)
-    })
-
-    it('logs no Node.js warning when a controller dials many nodes at once', async () => {
-      const listed = Array.from({ length: 15 }, (_, index) => `n${index}@127.0.0.1`)
-      const distribution = { beam: { mode: 'controller', cookie: 'c', port: await freePort() } }
-      const topologies = { web: { sources: [{ static: { nodes: listed } }] } }
-      await writeFile(join(top, 'rollcall.yaml'), JSON.stringify({ distribution, topologies }))
-      const agent = startCli(['agent'], { cwd: top, program: command.program() })
-      await agent.says(/dial_failed/).finally(() => agent.child.kill())
-      assert.doesNotMatch((await agent.ended).stderr, /^\(node:/m)
-    })
-
-    it('has libraries that change no global, and say that they need a newer Node', async () => {
-      const script = `const { createAgent } = await import('rollcall/agent')
-        const { startMember } = await import('rollcall/beam')
-        const { serve } = await import('rollcall/functions/node')
-        for (const start of [createAgent, startMember, serve]) {
-          await (async () => start({}))().catch(({ message }) => console.log(message))
-        }`
-      const printed = await run(['node', '--input-type=module', '-e', script], {
-        cwd: installed.directory,
-        bin: oldest.bin,
-      })
-      assert.equal(printed.match(/^.*Node\.js 22\b/gm)?.length, 3, printed)
-    })
+  it('has a command that names the Node.js that it needs', { skip: unsupported.missing }, async () => {
+    const { code, stderr } = await runCli(['agent'], { cwd: top, program: commandOf(installed, unsupported).program() })
+    assert.equal(code, 2)
+    assert.match(stderr, /^rollcall needs Node\.js 26 or later, but this is v20/)
   })
 })
 

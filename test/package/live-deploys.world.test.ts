@@ -15,18 +15,18 @@ import { blocks, readDocument } from '../support/documents.ts'
 import { freePort } from '../support/free-ports.ts'
 import { soon, until } from '../support/until.ts'
 import { installPackage } from './installed.ts'
-import { oldestNode, promisedNodes } from './nodes.ts'
+import { oldestNode } from './nodes.ts'
 
 const [bun, deno] = ['Bun', 'Deno'].map((name) => hosts().find((host) => host.name === name))
-const [node22] = promisedNodes()
+const oldest = oldestNode()
 const NODE = [process.execPath]
 const LIVE_RUNTIMES = [
   NODE,
-  [join(node22.bin, 'node')],
+  [join(oldest.bin, 'node')],
   [bun.program],
   [deno.program, 'run', '--allow-net', '--allow-env'],
 ]
-const NODE_20 = [join(oldestNode().bin, 'node')]
+const WITHOUT_WEBSOCKET = [...NODE, '--import=data:text/javascript,delete globalThis.WebSocket']
 
 const [LINES] = blocks(await readDocument('docs/guides/javascript.md'), 'js')
 const LISTEN = `import { createServer } from 'node:http'
@@ -117,7 +117,7 @@ async function openCluster(t, kind) {
 }
 
 describe('four services and a gateway lose no request in two rolling deploys', {
-  skip: missing || bun.missing || deno.missing || node22.missing || oldestNode().missing,
+  skip: missing || bun.missing || deno.missing || oldest.missing,
   concurrency: true,
 }, () => {
   before(async () => {
@@ -132,11 +132,11 @@ describe('four services and a gateway lose no request in two rolling deploys', {
     })
   }
 
-  it('if the gateway runs on Node.js 20, which cannot be live', async (t) => {
+  it('if the gateway has no WebSocket, and so cannot be live', async (t) => {
     const { launch, deployTwice } = await openCluster(t, 'serve')
-    const gateway = launch(NODE_20, 'gateway.mjs')
+    const gateway = launch(WITHOUT_WEBSOCKET, 'gateway.mjs')
     await deployTwice(gateway)
-    assert.match(gateway.log, /^rollcall: .* instead of live, because this runtime has no WebSocket .*Node\.js 22.*\n$/)
+    assert.match(gateway.log, /^rollcall: .* instead of live, because this runtime has no WebSocket .*\n$/)
   })
 
   it("if the gateway's socket is half-open", async (t) => {

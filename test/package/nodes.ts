@@ -3,9 +3,9 @@ import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import peers from '../peers/package.json' with { type: 'json' }
 
-/** A version of Node that the package supports. */
+/** A version of Node. */
 export interface PromisedNode {
-  /** The full version, for example 24.21.0. */
+  /** The full version, for example 26.0.0. */
   readonly version: string
   /** The directory of its `node`. */
   readonly bin: string
@@ -13,20 +13,24 @@ export interface PromisedNode {
   readonly missing: string | false
 }
 
-/** The oldest version that `engines` allows. Only the command runs on it. */
+/** The oldest version that `engines` allows. */
 export function oldestNode(): PromisedNode {
-  return peer(peers.dependencies['node-20'], 'node-20')
+  return peer('node-oldest')
 }
 
-/** For the libraries: the oldest version that runs TypeScript, the one that runs the tests, and the newest. With `PEERS=required` a missing one is an error. */
-export function promisedNodes(): readonly [PromisedNode, PromisedNode, PromisedNode] {
-  const { 'node-22': oldest, 'node-26': newest } = peers.dependencies
+/** A version that rollcall refuses. It cannot even run TypeScript. */
+export function unsupportedNode(): PromisedNode {
+  return peer('node-unsupported')
+}
+
+/** The oldest version, and the one that runs the tests. With `PEERS=required` a missing one is an error. */
+export function promisedNodes(): readonly [PromisedNode, PromisedNode] {
   const own = { version: process.versions.node, bin: dirname(process.execPath), missing: false } as const
-  return [peer(oldest, 'node-22'), own, peer(newest, 'node-26')]
+  return [oldestNode(), own]
 }
 
-function peer(dependency: string, name: string): PromisedNode {
-  const version = dependency.replace('npm:node@', '')
+function peer(name: string): PromisedNode {
+  const version = peers.dependencies[name].replace('npm:node@', '')
   const bin = fileURLToPath(new URL(`../peers/node_modules/${name}/bin`, import.meta.url))
   if (existsSync(`${bin}/node`)) return { version, bin, missing: false }
   const line = `needs Node ${version}: run (cd test/peers && npm ci)`

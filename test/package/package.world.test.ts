@@ -148,7 +148,7 @@ describe('the packed package', { skip: missing }, () => {
   it('stays below its ceiling', (t) => assertBelowCeiling(t, 'package', size))
 
   it('declares the oldest tested Node.js version in engines', () => {
-    assert.equal(manifest.engines.node, `>=${oldest.version.replace(/\.0$/, '')}`)
+    assert.equal(manifest.engines.node, `>=${oldest.version.replace(/\.0\.0$/, '')}`)
   })
 
   describe('has declarations that pass a strict type check', () => {

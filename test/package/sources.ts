@@ -26,12 +26,7 @@ export const source = ({
 /** One source of each kind that can be queried, each with a server on the loopback, and the nodes that they list. */
 export async function openEverySource(
   t: TestContext,
-  {
-    shell,
-    functionUrl,
-    surroundings,
-    plugin,
-  }: { shell: Shell; functionUrl: string; surroundings: Surroundings; plugin: 'typed.ts' | 'untyped.mjs' },
+  { shell, functionUrl, surroundings }: { shell: Shell; functionUrl: string; surroundings: Surroundings },
 ): Promise<{ sources: (string | object)[]; nodes: string[] }> {
   const { tls, epmd, alone, postgres } = surroundings
   const basename = 'app'
@@ -53,7 +48,7 @@ export async function openEverySource(
   t.after(() => clearInterval(announcing))
   await shell.write('hosts.mjs', "export const hosts = ['10.0.0.11']")
   await shell.write('own.mjs', OWN)
-  await shell.write(plugin, plugin === 'typed.ts' ? OWN.replace('(options,', '(options: unknown,') : OWN)
+  await shell.write('typed.ts', OWN.replace('(options,', '(options: unknown,'))
 
   const region = { region: 'eu-west-1', basename, endpoint: aws.url }
   const sources: [source: object, node: string][] = [
@@ -82,7 +77,7 @@ export async function openEverySource(
     [{ postgres: { url: postgres.url } }, 'app@10.0.0.13'],
     [{ exec: { command: ['echo', 'app@10.0.0.10'] } }, 'app@10.0.0.10'],
     [{ './own.mjs': {} }, 'app@10.0.0.11'],
-    [{ [`./${plugin}`]: {} }, 'app@10.0.0.11'],
+    [{ './typed.ts': {} }, 'app@10.0.0.11'],
     [{ epmd: { hosts: ['127.0.0.1'], port: epmd.port, match: 'alone' } }, alone.node],
   ]
   // `queryHttpSources` covers a source of an HTTP API that has no server here, and whole-command.ts has a test for gossip.

@@ -36,8 +36,7 @@ export function checkWholeCommand(command: Command, surroundings: () => Surround
 
   it('queries each kind of source', async (t) => {
     const functionUrl = await serve(t)
-    const plugin = command.lacksTypeScript ? 'untyped.mjs' : 'typed.ts'
-    const { sources, nodes } = await openEverySource(t, { shell, functionUrl, surroundings: surroundings(), plugin })
+    const { sources, nodes } = await openEverySource(t, { shell, functionUrl, surroundings: surroundings() })
     // This source listens for a fixed time, so it does not share a process with the others.
     const groups = Map.groupBy(sources, (source) => Object.hasOwn(source, 'postgres'))
     const found: string[] = []

@@ -32,8 +32,7 @@ const checks = setInterval(() => {
   if (others.length === 1) process.stderr.write('One timer is left. If the test sleeps on it, give it a fake clock.\n')
   process.exit(1)
 }, CHECK_MS)
-// The runner of Node 22 has no such timer, and would cancel a test that waits for a timer without `ref`. There this one takes its place.
-if (Number.parseInt(process.versions.node, 10) >= 24) checks.unref()
+checks.unref()
 
 // What a file leaves open after its last test is no fault of that test.
 after(() => clearInterval(checks))

@@ -47,7 +47,7 @@ export function isGenerated(file: string): boolean {
   return /^rollcall[^/]*\//.test(file)
 }
 
-/** Opens the project in a directory. Follows symbolic links. It does not use `fs.globSync`, which Node.js 20 lacks. */
+/** Opens the project in a directory. Follows symbolic links. */
 export function openProject(root: string): ProjectFiles {
   const skipped = new Map<string, string>()
 

@@ -9,10 +9,9 @@ import { directoryWith } from '../set-up.ts'
 import { ARCHIVE, NEW_CONFIG } from './projects.ts'
 
 const PROJECT = { raw: NEW_CONFIG, file: 'rollcall.yaml', env: {}, files: openProject(import.meta.dirname) }
-const INSTALLED = { archive: ARCHIVE, runsTypeScript: true }
 
 function alertsOf(project: Partial<ProjectConfig>): readonly string[] | undefined {
-  const { files } = lambdaFiles({ ...PROJECT, ...project }, INSTALLED)
+  const { files } = lambdaFiles({ ...PROJECT, ...project }, ARCHIVE)
   return readDeployment(files['rollcall-lambda/rollcall.yaml'], PROJECT).alerts
 }
 
@@ -36,6 +35,6 @@ describe('the alert for a dead cluster, after init', { timeout: 60_000 }, () => 
   })
 
   it('is a path for an uptime monitor on a Worker', () => {
-    assert.match(workerFiles(PROJECT, INSTALLED).notes.join('\n'), /\/v1\/topologies\/web\/health\?strict/)
+    assert.match(workerFiles(PROJECT, ARCHIVE).notes.join('\n'), /\/v1\/topologies\/web\/health\?strict/)
   })
 })

@@ -23,7 +23,7 @@ const origin = { file: 'rollcall.yaml', env: { RELEASE_COOKIE: 'a-cookie' } }
 
 function init(filesOf, text: string) {
   const project = { ...origin, raw: parse(text), files: openProject(import.meta.dirname) }
-  return filesOf(project, { archive: ARCHIVE, runsTypeScript: true })
+  return filesOf(project, ARCHIVE)
 }
 
 function startServer(text: string) {

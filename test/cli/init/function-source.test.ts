@@ -181,8 +181,8 @@ it('the steps for a new Mix project fit 45 lines', async (t) => {
       pack: async () => ARCHIVE,
     }
     const { notes } = await generateFunctionFiles(host, context)
-    // Two lines come before them, and one more on an older Node.js.
-    assert.ok(notes.length + 3 <= 45, notes.join('\n'))
+    // Two lines come before them.
+    assert.ok(notes.length + 2 <= 45, notes.join('\n'))
   }
 })
 

@@ -14,6 +14,7 @@ import type { ProjectConfig } from '../../../cli/init/function-directory.ts'
 import { lambdaFiles as generateLambda } from '../../../cli/init/lambda.ts'
 import { openProject } from '../../../cli/init/project/project-files.ts'
 import { workerFiles as generateWorker } from '../../../cli/init/worker.ts'
+import manifest from '../../../package.json' with { type: 'json' }
 import tools from '../../package.json' with { type: 'json' }
 import { directoryWith } from '../set-up.ts'
 import { ARCHIVE, NEW_CONFIG } from './projects.ts'
@@ -22,9 +23,8 @@ const STATIC = 'static: { nodes: [a@h] }'
 const CONTROLLER = 'distribution: { beam: { mode: controller, cookie: "${RELEASE_COOKIE}" } }'
 // This directory has no app.
 const origin = { file: 'rollcall.yaml', env: {}, files: openProject(import.meta.dirname) }
-const INSTALLED = { archive: ARCHIVE, runsTypeScript: true }
-const workerFiles = (config: ProjectConfig, installation = INSTALLED) => generateWorker(config, installation)
-const lambdaFiles = (config: ProjectConfig, installation = INSTALLED) => generateLambda(config, installation)
+const workerFiles = (config: ProjectConfig) => generateWorker(config, ARCHIVE)
+const lambdaFiles = (config: ProjectConfig) => generateLambda(config, ARCHIVE)
 
 function given(source: string, rest = 'auth: none') {
   return { ...origin, raw: parse(`topologies: { web: { sources: [{ ${source} }] } }\n${rest}`) }
@@ -50,17 +50,12 @@ for (const [host, filesOf] of Object.entries({ worker: workerFiles, lambda: lamb
       for (const token of printed) assert.ok(!Object.values(files).join().includes(token))
     })
 
-    it('installs rollcall from the tarball in its directory', () => {
+    it('installs rollcall from the tarball in its directory, and requires the same Node.js', () => {
       const { files, archives } = filesOf(given(STATIC))
-      const { dependencies } = JSON.parse(files[`rollcall-${host}/package.json`] ?? '')
-      assert.deepEqual([dependencies.rollcall, dependencies.node], [`file:${ARCHIVE.file}`, undefined])
+      const { dependencies, engines } = JSON.parse(files[`rollcall-${host}/package.json`] ?? '')
+      assert.equal(dependencies.rollcall, `file:${ARCHIVE.file}`)
+      assert.deepEqual(engines, manifest.engines)
       assert.deepEqual(archives, { [`rollcall-${host}/${ARCHIVE.file}`]: ARCHIVE.bytes })
-    })
-
-    it('brings a newer Node.js for the deployment tools where they could not run, and says so', () => {
-      const { files, notes } = filesOf(given(STATIC), { archive: ARCHIVE, runsTypeScript: false })
-      assert.match(JSON.parse(files[`rollcall-${host}/package.json`] ?? '').dependencies.node, /^24\./)
-      assert.match(notes.join('\n'), /need Node\.js 22\.18/)
     })
 
     it('leaves out the cookie of the agents', () => {

@@ -17,7 +17,7 @@ const mix = (app: string) => ({ 'mix.exs': `def project, do: [app: :${app}]` })
 
 async function initFunction(t: TestContext, project: Files, { generate, raw = NEW_CONFIG, flag }) {
   const given = { raw, file: 'rollcall.yaml', env: {}, flag, files: openProject(await directoryWith(t, project)) }
-  const { files, notes, next } = generate(given, { archive: ARCHIVE, runsTypeScript: true })
+  const { files, notes, next } = generate(given, ARCHIVE)
   return { files: files as Files, output: [...notes, ...next].join('\n') }
 }
 

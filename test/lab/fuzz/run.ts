@@ -48,8 +48,7 @@ export async function runTarget(
   let start = { fed: 0, at: 0, cpuMs: 0 }
 
   async function checkProgress(): Promise<void> {
-    // Node.js 22.18 has only the time of the whole process.
-    const { user, system } = await (worker.cpuUsage?.() ?? process.cpuUsage())
+    const { user, system } = await worker.cpuUsage()
     const now = { fed: Atomics.load(head, 0), at: performance.now(), cpuMs: (user + system) / 1_000 }
     if (now.fed !== start.fed || now.fed === 0) start = now
     if (now.cpuMs - start.cpuMs > MAX_CPU_MS) found(`one input took more than ${MAX_CPU_MS} ms of CPU time`)

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import { run } from '../../package/installed.ts'
 
 /** The images that the stand-in replaces. A Dockerfile with any other base fails to build. */
-export const BASE_IMAGES = ['node:24-alpine', 'node:24-bookworm-slim', 'debian:bookworm-slim'] as const
+export const BASE_IMAGES = ['node:26-alpine', 'node:26-bookworm-slim', 'debian:bookworm-slim'] as const
 
 const CACHE = join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'rollcall-base-image')
 const PACKAGES = ['busybox', 'libstdc++6', 'libatomic1', 'libtinfo6', 'zlib1g']

@@ -18,8 +18,8 @@ const REPEAT = '§'
 const FILE_LENGTH = 300_000
 // CPU time, so that other programs do not count. The slowest inputs take two seconds, and a quadratic search of such a file takes minutes.
 const BUDGET_MS = 10_000
-// Other targets run in other threads of this process. Node.js 22.18 cannot tell them apart.
-const cpuUsage = (since?) => process.threadCpuUsage?.(since) ?? process.cpuUsage(since)
+// Other targets run in other threads of this process.
+const cpuUsage = (since?) => process.threadCpuUsage(since)
 const ARCHIVE = { tag: '1', file: 'rollcall-1.tgz' }
 
 const TOPOLOGY = 'config :libcluster, topologies: [app: [strategy: Cluster.Strategy.Epmd, config: ['
