@@ -1,6 +1,6 @@
 // The package entry `rollcall/functions/lambda`: the function as a handler of AWS Lambda.
 import { gzipSync } from 'node:zlib'
-import { handle, type LambdaEvent } from 'hono/aws-lambda'
+import { handle, type LambdaEvent } from '@hono/aws-lambda'
 import { awsSources } from '../core/sources/aws-sources.ts'
 import { functionConfigSchema, functionSourceSchemas } from '../core/config/function-config.ts'
 import { createWarn, durationWarnings } from '../core/config/warnings.ts'

@@ -1,7 +1,7 @@
 // Generates docs/reference/exports.md from the JSDoc of the package's exports, with the compiler's own checker.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { API, type Checker, SignatureKind, type Symbol, SymbolFlags } from 'typescript/unstable/sync'
+import { API, type Checker, SignatureKind, type Symbol, SymbolFlags } from 'typescript/sync'
 
 const ROOT = join(import.meta.dirname, '..')
 
@@ -23,7 +23,7 @@ interface Row {
 export function exportsPage(): string {
   const api = new API()
   try {
-    const [project] = api.updateSnapshot({ openProjects: [join(ROOT, 'tsconfig.build.json')] }).getProjects()
+    const [project] = api.createSnapshot({ openProjects: [join(ROOT, 'tsconfig.build.json')] }).getProjects()
     if (project === undefined) throw new TypeError('tsconfig.build.json is not a project.')
     const { checker, program } = project
     const described = new Set<string>()

@@ -112,7 +112,7 @@ async function readPages(
   const seen = new Set<string>()
   const end = (...warnings: string[]) => ({ entries: entries.slice(0, MAX_ENTRIES), warnings })
   let bytes = 0
-  for (let query: HttpSourceOptions['query'] | undefined = options.query; query; ) {
+  for (let query: HttpSourceOptions['query'] | undefined = options.query; query;) {
     const search = encode(query)
     if (seen.has(search)) return end('The API links to a page that was already read. Check next.')
     seen.add(search)

@@ -54,7 +54,7 @@ async function readToEnd<T>(
   try {
     const items = (iterator = open(child.signal)[Symbol.asyncIterator]())
     const deadline = { signal, clock, expected: `the next update from ${name}` }
-    for (let ms = silenceMs; ; ) {
+    for (let ms = silenceMs; ;) {
       const item = await withDeadline(() => items.next(), { ...deadline, ms })
       if (item.done) return new RollcallError('watch_ended', `The update stream of ${name} ended unexpectedly.`)
       await onItem(item.value)

@@ -23,15 +23,7 @@ import { addressesIn, membersOf } from './members.ts'
  * - `not_chosen`: it is not dialled, because a partial mesh needs no direct connection to it.
  */
 export type PeerConnectionState =
-  | 'connected'
-  | 'silent'
-  | 'dialling'
-  | 'backoff'
-  | 'refused'
-  | 'queued'
-  | 'lost'
-  | 'leaving'
-  | 'not_chosen'
+  'connected' | 'silent' | 'dialling' | 'backoff' | 'refused' | 'queued' | 'lost' | 'leaving' | 'not_chosen'
 
 // The other reasons to hold a node concern its removal.
 const HELD: Partial<Record<HoldReason, PeerConnectionState>> = {
@@ -70,8 +62,7 @@ export interface Roster {
 
 /** Why a node is being disconnected, or why its removal is on hold. `until` is in ms since the Unix epoch, and absent if it is not known. */
 export type PendingRemoval =
-  | { step: 'disconnect'; reason: DisconnectReason }
-  | { step: 'hold'; reason: HoldReason; until?: number }
+  { step: 'disconnect'; reason: DisconnectReason } | { step: 'hold'; reason: HoldReason; until?: number }
 
 /** The members in the plan's state with their states, sorted by name. Empty without a plan. */
 export function peersOf(

@@ -107,7 +107,7 @@ export function createLiveTransport({ id, onPush, onUnavailable, clock, signal }
   return {
     async fetch(target, request = {}) {
       if (request.method !== 'PUT') return await fetch(target, request)
-      const url = new URL(target)
+      const url = new URL(target as string | URL)
       const headers = request.headers as RequestHeaders
       const answer = await ask({ query: url.search, headers }, request)
       if (answer !== undefined) return answer

@@ -19,14 +19,13 @@ export const basename = z.optional(
     }),
   ),
 )
+/** The message of {@link singleValue}. */
+export const EXPECTED_SINGLE_VALUE = 'expected a single value, or a list like [a, b]'
 /**
  * A check for a single string where a list is also allowed. It must have no comma or white space, because these separate the entries of a list
  * in a variable.
  */
-export const singleValue = z.regex(/^[^\s,]*$/, {
-  abort: true,
-  error: 'expected a single value, or a list like [a, b]',
-})
+export const singleValue = z.regex(/^[^\s,]*$/, { abort: true, error: EXPECTED_SINGLE_VALUE })
 /** The schema of a node name as people write it, see `readName`. */
 export const node = z.pipe(
   // The annotation is for editors. Any other value passes through, and the next schema refuses it.

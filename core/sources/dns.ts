@@ -32,7 +32,9 @@ const wrongQuery = {
 const options = z.strictObject({
   name,
   query: z.union([
-    z.string().check(z.refine((query) => query === '' || isQuery(query), wrongQuery)),
+    z
+      .string()
+      .check(z.refine((query) => query === '' || isQuery(query), { ...wrongQuery, params: { acceptsList: true } })),
     z.array(z.string().check(z.refine(isQuery, wrongQuery))).check(z.minLength(1)),
   ]),
   types: z.optional(z.array(z.enum(['A', 'AAAA', 'SRV'])).check(z.minLength(1))),

@@ -8,7 +8,7 @@ const META = 'meta.'
  * Returns undefined if the caller wants the plain list. Throws `bad_query`.
  */
 export function parseMemberFilter(
-  query: Readonly<Record<string, string[]>>,
+  query: Readonly<Record<string, string[] | undefined>>,
 ): ((member: Member) => boolean) | undefined {
   const { status: statuses, times } = query
   if (statuses?.some((status) => status !== 'up' && status !== 'leaving')) {
@@ -19,5 +19,5 @@ export function parseMemberFilter(
   if (labels.length === 0 && (statuses ?? times) === undefined) return undefined
   return ({ status, meta }) =>
     (statuses?.includes(status) ?? true) &&
-    labels.every(([name, values]) => values.some((value) => value === meta?.[name.slice(META.length)]))
+    labels.every(([name, values]) => values?.some((value) => value === meta?.[name.slice(META.length)]))
 }

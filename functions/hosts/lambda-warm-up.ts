@@ -2,7 +2,7 @@
 // once, such as loading modules, compiling code and connecting, is over three times as fast in the init phase.
 // https://docs.aws.amazon.com/lambda/latest/dg/configuration-memory.html
 import { createHash, randomUUID } from 'node:crypto'
-import { handle, type LambdaEvent } from 'hono/aws-lambda'
+import { handle, type LambdaEvent } from '@hono/aws-lambda'
 import { waitAtMost } from '../../runtime/with-timeout.ts'
 import { FRESH_WAIT_MS } from '../cache/deadline.ts'
 import type { CachedSource } from '../cache/cached-source.ts'

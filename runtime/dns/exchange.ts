@@ -73,7 +73,7 @@ function overTcp(target: HostPort, { packet, signal, server }: DnsQuery): Promis
   signal.addEventListener('abort', abort)
   // The first two bytes are the length of the message, so a response has at most 64 KiB (RFC 1035, section 4.2.2).
   let received = Buffer.alloc(0)
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     received = Buffer.concat([received, chunk])
     if (received.length < 2) return
     const end = 2 + received.readUInt16BE(0)

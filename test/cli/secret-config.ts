@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parseConfig } from '../../core/config/config.ts'
 import { isSecretOption } from '../../core/schema/redact.ts'
 import { freePorts } from '../support/free-ports.ts'

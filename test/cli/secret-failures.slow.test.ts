@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createAgent } from '../../agent/agent.ts'
 import { createLog } from '../../agent/run/log.ts'
 import { lambdaFiles } from '../../cli/init/lambda.ts'
@@ -83,7 +83,7 @@ async function outputOfFunction(sources: object[]): Promise<string> {
 describe('no host shows a part of a secret if its sources fail with', () => {
   for (const [index, failure] of Object.keys(FAILURES).entries()) {
     it(failure, async (t) => {
-      const texts = fc.sample(secret, { numRuns: secretOptions.length, seed: SEED + index })
+      const texts = await fc.sample(secret, { numRuns: secretOptions.length, seed: SEED + index })
       const { agent, served, secrets } = await fill(texts, await serveEcho(t, failure), await serveDatabase(t))
       // Gossip has no server that could repeat its secret.
       const sources = agent.topologies.web.sources.filter((source) => !('gossip' in source))

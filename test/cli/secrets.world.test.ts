@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { main } from '../../cli/program.ts'
 import { resolveConfig } from '../../cli/config/config.ts'
 import { createAgent } from '../../agent/index.ts'
@@ -91,7 +91,7 @@ test('whatever a secret is made of, nothing that rollcall prints, writes or serv
 })
 
 test('rollcall config hides them too', async (t) => {
-  const texts = fc.sample(secret, { numRuns: secretOptions.length, seed: RUNS.seed })
+  const texts = await fc.sample(secret, { numRuns: secretOptions.length, seed: RUNS.seed })
   const { agent, served, secrets } = await fill(texts, 'http://host', await serveDatabase(t))
   for (const raw of [agent, served]) {
     requireHidden(JSON.stringify(resolveConfig(raw, { file: 'rollcall.yaml', env: {} })), secrets, 'config')

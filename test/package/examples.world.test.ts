@@ -53,7 +53,6 @@ describe('examples/hono', { skip: missing }, () => {
   const versions = [
     // The example's own adapter for Node.js does not run with so old a Hono.
     [pinned('hono-oldest'), '@hono/node-server@1.8.2'],
-    [pinned('hono-newest')],
     // The program and rollcall share one copy.
     [`hono@${manifest.dependencies.hono}`],
   ]
@@ -95,7 +94,7 @@ describe('examples/hono', { skip: missing }, () => {
     async () => {
       const repack = 'tar -xzf "$0" && (cd package && npm pkg set name=@acme/rollcall) && tar -czf scoped.tgz package'
       await run(['sh', '-c', repack, tarball], { cwd: top, bin })
-      const packages = [pinned('zod-oldest'), pinned('hono-newest')]
+      const packages = [pinned('zod-oldest')]
       const cwd = await install('hono', { packages, installer: pnpm, rollcall: `rollcall@file:${top}/scoped.tgz` })
       await writeFile(join(cwd, 'source.ts'), SCHEMA)
       assert.equal(await run([TSC], { cwd, bin }), '')

@@ -46,8 +46,7 @@ export type Pair = readonly [joining: NodeName, other: NodeName]
 
 /** Why a newcomer stays out. The `pair` may name a node that it would pull in, instead of itself. */
 export type Refusal =
-  | { readonly reason: 'stopping' | 'no_response' }
-  | { readonly reason: 'pair_failed'; readonly pair: Pair }
+  { readonly reason: 'stopping' | 'no_response' } | { readonly reason: 'pair_failed'; readonly pair: Pair }
 
 /** The result of {@link planJoins}. A newcomer that is neither admitted nor out waits for a probe. */
 export interface JoinPlan {

@@ -13,14 +13,7 @@ export type DecodedDatagram = { heartbeat: Heartbeat } | { refused: DropReason }
 
 /** Why a datagram is ignored. */
 export type DropReason =
-  | 'plain'
-  | 'sealed'
-  | 'other_secret'
-  | 'other_wire'
-  | 'other_version'
-  | 'other_cluster'
-  | 'undistributed'
-  | 'malformed'
+  'plain' | 'sealed' | 'other_secret' | 'other_wire' | 'other_version' | 'other_cluster' | 'undistributed' | 'malformed'
 
 /** The first bytes of rollcall's own datagrams. */
 export const ROLLCALL_MAGIC = Buffer.from('rollcall')

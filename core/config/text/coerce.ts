@@ -1,5 +1,6 @@
 import * as z from 'zod/mini'
 import { expectation, valueAt, variableOf } from '../../schema/errors.ts'
+import { EXPECTED_SINGLE_VALUE } from '../../schema/fields.ts'
 import { readNodeList } from '../../model/node-list.ts'
 import { readList } from '../../model/parse-name.ts'
 
@@ -30,17 +31,25 @@ function coerceTypes(given: unknown, issues: readonly z.core.$ZodIssue[], raw: u
       const inside = issue.errors.flat().map((each) => ({ ...each, path: [...path, ...each.path] }))
       return coerceTypes(given, inside, raw)
     }
-    if (code !== 'invalid_type') return false
+    const expected = expectedType(issue)
+    if (expected === undefined) return false
     const key = path.at(-1) ?? ''
     const parent = valueAt(given, path.slice(0, -1)) as Record<PropertyKey, unknown>
     const written = valueAt(raw, path)
     // A string that merely contains a variable is never split into a list: it may be a command with quotes.
-    const isTyped = key === 'port' || (issue.expected === 'array' ? variableOf(written) : parent[key] !== written)
-    const typed = isTyped && typeof parent[key] === 'string' ? typedAs(issue.expected, parent[key], key) : undefined
+    const isTyped = key === 'port' || (expected === 'array' ? variableOf(written) : parent[key] !== written)
+    const typed = isTyped && typeof parent[key] === 'string' ? typedAs(expected, parent[key], key) : undefined
     if (typed !== undefined) parent[key] = typed
     return typed !== undefined
   })
   return changes.includes(true)
+}
+
+function expectedType(issue: z.core.$ZodIssue): string | undefined {
+  if (issue.code === 'invalid_type') return issue.expected
+  // Where a string or a list is allowed, zod reports only what is wrong with the string.
+  const acceptsList = issue.code === 'custom' ? issue.params?.['acceptsList'] : issue.message === EXPECTED_SINGLE_VALUE
+  return acceptsList ? 'array' : undefined
 }
 
 function listOf(text: string, key: string): string[] {

@@ -33,10 +33,7 @@ interface FakeService {
 
 /** The listed hosts, or another response: a body with any status, a special response, or none at all. */
 type Reply =
-  | { hosts: readonly string[]; odd?: boolean }
-  | { status?: number; body: string }
-  | { handle: RequestListener }
-  | 'gone'
+  { hosts: readonly string[]; odd?: boolean } | { status?: number; body: string } | { handle: RequestListener } | 'gone'
 
 type Opens = (t: TestContext) => Promise<FakeService>
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   claim,
   isDeletable,
@@ -251,14 +251,14 @@ test('the lease of a stopped node ends even if the others renew too rarely', () 
   assert.deepEqual(registry.names(), ['a@h up'])
 })
 
-test('a lease that has ended never comes back without its node, however long nobody writes', () => {
+test('a lease that has ended never comes back without its node, however long nobody writes', async () => {
   const step = fc.record({
     node: fc.constantFrom('a@h', 'b@h', 'c@h'),
     passMs: fc.oneof(fc.nat(TTL / 2), fc.nat(4 * TTL)),
     call: fc.constantFrom('put', 'remove', 'none'),
     ttlMs: fc.constantFrom(1_000, TTL / 3, TTL),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const registry = store(0)
       let listed = new Set<string>()
@@ -283,13 +283,13 @@ test('a lease that has ended never comes back without its node, however long nob
   )
 })
 
-test('no complete list misses a node that renewed within its lease, or lists one that was silent for three', () => {
+test('no complete list misses a node that renewed within its lease, or lists one that was silent for three', async () => {
   const step = fc.record({
     node: fc.constantFrom('a@h', 'b@h', 'c@h'),
     passMs: fc.oneof(fc.nat(TTL / 2), fc.nat(4 * TTL)),
     writes: fc.boolean(),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const registry = store(0)
       const renewedAt = new Map<string, number>()

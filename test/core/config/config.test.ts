@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parseConfig } from '../../../core/config/config.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
@@ -674,8 +674,8 @@ describe('any value in a config', () => {
     (value) => ({ ...topology({}), auth: value }),
   ]
 
-  it('is accepted, or rejected with one line that names the problem', () => {
-    fc.assert(
+  it('is accepted, or rejected with one line that names the problem', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(...places), value, (place, value) => {
         try {
           parse(place(value), { X: '1' })

@@ -33,7 +33,7 @@ function dialler(
     dials,
     plans: () => plans,
     run(forMs: number) {
-      for (const end = now + forMs; now < end; ) {
+      for (const end = now + forMs; now < end;) {
         const outcomes: NonNullable<PlanInput['outcomes']>[number][] = []
         for (const ended of ending.filter(({ at }) => at <= now)) {
           ending.splice(ending.indexOf(ended), 1)

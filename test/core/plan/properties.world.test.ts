@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { plan } from '../../../core/plan/plan.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
 import type { State } from '../../../core/plan/state.ts'
@@ -29,8 +29,8 @@ function anyRounds(count: number, length: number) {
   })
 }
 
-test('with stable sources and reachable peers, the listed nodes get connected and stay so', () => {
-  fc.assert(
+test('with stable sources and reachable peers, the listed nodes get connected and stay so', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 2, max: 300 }), fc.integer({ min: 1, max: 1_000 }), (count, seed) => {
       const mesh = agent()
       const next = random(seed)
@@ -45,9 +45,9 @@ test('with stable sources and reachable peers, the listed nodes get connected an
   )
 })
 
-test('without reconnect, no lost node is dialled while its source goes on listing it, and each one when it is listed again', () => {
+test('without reconnect, no lost node is dialled while its source goes on listing it, and each one when it is listed again', async () => {
   const all = names(8)
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.subarray(names(7, 2), { minLength: 1, maxLength: 6 }),
       fc.integer({ min: 1, max: 200 }),
@@ -67,9 +67,9 @@ test('without reconnect, no lost node is dialled while its source goes on listin
   )
 })
 
-test('a node that sent a leave notice is dialled after 5 minutes, or once a source lists it again, and never before', () => {
+test('a node that sent a leave notice is dialled after 5 minutes, or once a source lists it again, and never before', async () => {
   const all = names(8)
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.subarray(names(7, 2), { minLength: 1, maxLength: 6 }),
       fc.integer({ min: 0, max: 58 }),
@@ -93,10 +93,10 @@ test('a node that sent a leave notice is dialled after 5 minutes, or once a sour
   )
 })
 
-test('no window has more removals than mass-removal protection allows, unless they are confirmed, whatever the observations', () => {
+test('no window has more removals than mass-removal protection allows, unless they are confirmed, whatever the observations', async () => {
   const count = 12
   let removed = 0
-  fc.assert(
+  await fc.assert(
     fc.property(anyRounds(count, 40), (rounds) => {
       const mesh = formedMesh(count)
       const removals: number[] = []
@@ -132,8 +132,8 @@ test('no window has more removals than mass-removal protection allows, unless th
 })
 
 for (const kind of ['failed', 'partial', 'doubted'] as const) {
-  test(`a ${kind} answer never removes a node, however long`, () => {
-    fc.assert(
+  test(`a ${kind} answer never removes a node, however long`, async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 2, max: 20 }), fc.subarray(names(20)), (count, part) => {
         const mesh = formedMesh(count)
         const answer = (round: number): ScriptedResponse => {
@@ -173,8 +173,8 @@ for (const [listed, of] of [
   })
 }
 
-test('one unstable record does not stop the removal of another node', () => {
-  fc.assert(
+test('one unstable record does not stop the removal of another node', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 10 }), fc.integer({ min: 1, max: 10 }), (out, back) => {
       const mesh = formedMesh(10)
       for (let round = 0; round < 60; round++) {
@@ -186,8 +186,8 @@ test('one unstable record does not stop the removal of another node', () => {
   )
 })
 
-test('a rolling restart under the same names triggers no protection', () => {
-  fc.assert(
+test('a rolling restart under the same names triggers no protection', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 8 }), fc.integer({ min: 0, max: 5 }), (down, lag) => {
       const mesh = formedMesh(10)
       for (const node of names(9, 2)) {
@@ -224,8 +224,8 @@ test('a caller from cron removes a node within the number of calls that rule 8 i
   assert.deepEqual(slow.cuts, ['n5@h'])
 })
 
-test('ten agents with the same view remove the same nodes', () => {
-  fc.assert(
+test('ten agents with the same view remove the same nodes', async () => {
+  await fc.assert(
     fc.property(fc.subarray(names(10), { minLength: 1 }), (kept) => {
       const removed = names(10).map((self) => {
         const mesh = formedMesh(10, { self })
@@ -245,10 +245,10 @@ test('ten agents with the same view remove the same nodes', () => {
   )
 })
 
-test('a controller removes the same nodes as the agent beside a node that is always listed', () => {
+test('a controller removes the same nodes as the agent beside a node that is always listed', async () => {
   const answer = fc.subarray(names(9, 2), { minLength: 1 })
   let removed = 0
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(answer, fc.integer({ min: 1, max: 80 })), { minLength: 1, maxLength: 8 }),
       (rounds) => {
@@ -267,8 +267,8 @@ test('a controller removes the same nodes as the agent beside a node that is alw
   assert.ok(removed > 0, 'the rounds drawn do remove nodes')
 })
 
-test('no node that was never listed is removed, and self is never dialled, whatever the observations', () => {
-  fc.assert(
+test('no node that was never listed is removed, and self is never dialled, whatever the observations', async () => {
+  await fc.assert(
     fc.property(anyRounds(8, 30), (rounds) => {
       const mesh = agent()
       mesh.alive.add('stranger@h')
@@ -292,8 +292,8 @@ test('an empty response makes no node leave', () => {
   assert.deepEqual([mesh.cuts, mesh.links.size], [[], 4])
 })
 
-test('the same plan asked again at once adds no step, and gives the same state', () => {
-  fc.assert(
+test('the same plan asked again at once adds no step, and gives the same state', async () => {
+  await fc.assert(
     fc.property(anyRounds(8, 20), (rounds) => {
       const mesh = formedMesh(8)
       for (const { answer, other, elapsedMs, dead } of rounds) {
@@ -311,9 +311,9 @@ test('the same plan asked again at once adds no step, and gives the same state',
   )
 })
 
-test('a clock that jumps in either direction removes no node and causes no wait beyond maxWait', () => {
+test('a clock that jumps in either direction removes no node and causes no wait beyond maxWait', async () => {
   const jump = fc.integer({ min: -100 * 3_600_000, max: 100 * 3_600_000 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(jump, { minLength: 1, maxLength: 40 }), (jumps) => {
       const mesh = formedMesh(10)
       mesh.alive.delete('n10@h')
@@ -353,8 +353,8 @@ test('the state stays small over 10,000 deploys, each with new names', () => {
   assert.ok(largest < 12_000, `${largest} bytes`)
 })
 
-test('the same input gives the same output, and the input is unchanged', () => {
-  fc.assert(
+test('the same input gives the same output, and the input is unchanged', async () => {
+  await fc.assert(
     fc.property(anyRounds(8, 15), (rounds) => {
       let state: State | undefined
       let now = 1_700_000_000_000
@@ -376,9 +376,9 @@ test('the same input gives the same output, and the input is unchanged', () => {
   )
 })
 
-test('the order of a response does not matter', () => {
+test('the order of a response does not matter', async () => {
   const responses = fc.array(fc.subarray(names(30), { minLength: 1 }), { minLength: 1, maxLength: 30 })
-  fc.assert(
+  await fc.assert(
     fc.property(responses, fc.integer(), (rounds, seed) => {
       const next = random(seed)
       const [sorted, shuffled] = [agent(), agent()]

@@ -16,7 +16,7 @@ function rounds(
   responses: Record<string, ScriptedResponse>,
   look: () => void = () => {},
 ): void {
-  for (const begin = mesh.now; mesh.now - begin < forMs; ) {
+  for (const begin = mesh.now; mesh.now - begin < forMs;) {
     mesh.round(responses)
     look()
   }

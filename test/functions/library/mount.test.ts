@@ -17,7 +17,7 @@ function mount(app, { at = '/d', raw = {}, ...options } = {}) {
 }
 
 // The first is rollcall's own copy.
-for (const hono of ['hono', 'hono-oldest', 'hono-newest']) {
+for (const hono of ['hono', 'hono-oldest']) {
   const { Hono } = await import(hono)
   const { RegExpRouter } = await import(`${hono}/router/reg-exp-router`)
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { remainingMs } from '../../../core/api/lease.ts'
 import { sweep } from '../../../functions/stores/durable-object.ts'
 import { openBusyStore, TTL_MS } from './busy-store.ts'

@@ -1,5 +1,5 @@
 import { Hono } from 'hono'
-import { handle } from 'hono/aws-lambda'
+import { handle } from '@hono/aws-lambda'
 
 // The baseline of the cold start: the least that a Lambda function with this framework needs.
 const app = new Hono()

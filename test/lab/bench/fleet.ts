@@ -188,7 +188,8 @@ async function startFleet(server: Serving, place: Place): Promise<Fleet & Child>
     memoryMb: resident - before,
     async untilKnownMs() {
       const sentAt = performance.timeOrigin + performance.now()
-      return (await Promise.race([knownOf(await register(server)), failure])) - sentAt
+      const registered = await register(server)
+      return (await Promise.race([knownOf(registered), failure])) - sentAt
     },
   }
 }

@@ -36,7 +36,7 @@ export function joinParts(parts: readonly (Uint8Array | string)[]): Uint8Array {
 export function partsOf(input: Uint8Array, maxParts = 64): Buffer[] {
   const bytes = Buffer.from(input.buffer, input.byteOffset, input.byteLength)
   const parts: Buffer[] = []
-  for (let at = 0; at + 2 <= bytes.length && parts.length < maxParts; ) {
+  for (let at = 0; at + 2 <= bytes.length && parts.length < maxParts;) {
     const end = Math.min(bytes.length, at + 2 + bytes.readUInt16BE(at))
     parts.push(bytes.subarray(at + 2, end))
     at = end

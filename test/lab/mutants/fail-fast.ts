@@ -1,6 +1,6 @@
 import { writeSync } from 'node:fs'
 import { beforeEach } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import '../../support/dead-end.ts'
 
 // The first counterexample is enough to detect the mutant. A smaller one would take hundreds of runs.

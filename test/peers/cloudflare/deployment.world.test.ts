@@ -16,7 +16,7 @@ test('wrangler restarts the objects of a generated project at once, so that they
   const origin = { raw: NEW_CONFIG, file: 'rollcall.yaml', env: {}, files: openProject(import.meta.dirname) }
   const { files } = workerFiles(origin, ARCHIVE)
   const directory = join(await directoryWith(t, files), 'rollcall-worker')
-  const settings = await readConfig({ config: join(directory, 'wrangler.toml') })
+  const settings = readConfig({ config: join(directory, 'wrangler.toml') })
   assert.equal(settings.durable_objects.code_update_strategy?.mode, 'immediate')
   await readWorkerConfig(settings, { file: join(directory, 'rollcall.yaml'), env: {} }, assert.fail)
 })

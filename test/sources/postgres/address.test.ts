@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Client } from 'pg'
 import { parseConfig } from '../../../core/config/config.ts'
 import { connectPostgres, explain } from '../../../sources/postgres/connection.ts'
@@ -16,10 +16,10 @@ function understood(url: string) {
 const place = { host: 'db.internal', port: 6_432, database: 'shop' }
 
 describe('the address of a database', () => {
-  it('takes a password as a generator makes it, with every character', () => {
+  it('takes a password as a generator makes it, with every character', async () => {
     const printable = fc.string({ unit: fc.integer({ min: 32, max: 126 }).map((code) => String.fromCharCode(code)) })
     const password = fc.oneof(printable, fc.string({ unit: 'grapheme' })).filter((text) => text.isWellFormed())
-    fc.assert(
+    await fc.assert(
       fc.property(password, (given) => {
         const url = `postgres://app:${given}@db.internal:6432/shop`
         // `%41` is the letter A, also in a password that was not meant so.
@@ -32,8 +32,8 @@ describe('the address of a database', () => {
     )
   })
 
-  it('takes each percent-encoded password', () => {
-    fc.assert(
+  it('takes each percent-encoded password', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'grapheme', minLength: 1 }), (given) => {
         const url = `postgres://app:${encodeURIComponent(given)}@db.internal:6432/shop`
         assert.deepEqual(understood(url), { user: 'app', password: given, ...place })

@@ -149,7 +149,7 @@ async function* eventsOf(bytes: Buffer) {
 
 /** Splits the bytes into chunks. The bytes themselves determine the lengths. */
 async function* chunksOf(bytes: Buffer): AsyncGenerator<Uint8Array> {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + 1 + 16 * (bytes[at] ?? 0)
     yield bytes.subarray(at, end)
     at = end
