@@ -32,7 +32,7 @@ export function createProxyAgent(proxy: Proxy, protocol: string, options: AgentO
     const { host = '', port } = given
     const target = `${isIP(host) === 6 ? `[${host}]` : host}:${port}`
     open(proxy, { target, isTunnel, signal: opening })
-      .then((socket) => (isTunnel ? connectTls({ ...given, path: undefined, socket }) : socket))
+      .then((socket) => (isTunnel ? startTls({ ...given, path: undefined, socket }, opening) : socket))
       .then(
         (socket) => report?.(null, socket),
         (error: Error) => report?.(error, undefined as never),
@@ -40,6 +40,21 @@ export function createProxyAgent(proxy: Proxy, protocol: string, options: AgentO
     return undefined
   }
   return agent
+}
+
+/**
+ * Resolves after the handshake with the server. Node.js resets a connection that has unread bytes when a request gets
+ * it, and during the handshake those can be the server's hello.
+ */
+async function startTls(options: ConnectionOptions, signal: AbortSignal | undefined): Promise<TLSSocket> {
+  const socket = connectTls(options)
+  try {
+    await once(socket, 'secureConnect', { signal })
+    return socket
+  } catch (error) {
+    socket.destroy()
+    throw error
+  }
 }
 
 async function open(
