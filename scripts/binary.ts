@@ -1,7 +1,7 @@
 // Builds a single executable from the rollcall command and the Node.js that runs this script, for machines of the same architecture without
 // Node.js. See https://nodejs.org/api/single-executable-applications.html
 import { execFile } from 'node:child_process'
-import { copyFile, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { build, type Plugin } from 'esbuild'
@@ -9,9 +9,6 @@ import { COMMAND_BUNDLE, assertRunnableBundle } from './bundling.ts'
 
 const root = join(import.meta.dirname, '..')
 const [file = join(root, 'dist/rollcall')] = process.argv.slice(2)
-const FUSE = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2'
-// Node's own tool for the last step. It is not a devDependency, because everyone who installs from the git URL would download it.
-const POSTJECT = 'postject@1.0.0-alpha.6'
 const run = promisify(execFile)
 
 if (process.platform !== 'linux') {
@@ -33,11 +30,8 @@ const { plugins } = COMMAND_BUNDLE
 await mkdir(dirname(file), { recursive: true })
 const directory = await mkdtemp(join(dirname(file), 'binary-'))
 try {
-  const [main, output, made] = ['cli.cjs', 'blob', 'rollcall'].map((name) => join(directory, name)) as [
-    string,
-    string,
-    string,
-  ]
+  const main = join(directory, 'cli.cjs')
+  const output = join(directory, 'rollcall')
   // The executable has no package around it. `init` detects that by the missing file name.
   const define = { ...COMMAND_BUNDLE.define, 'import.meta.filename': 'undefined' }
   const { metafile } = await build({
@@ -51,10 +45,8 @@ try {
   // Without the code cache, Node compiles the whole bundle at each start, which takes twice as long.
   const settings = { main, output, useCodeCache: true, disableExperimentalSEAWarning: true }
   await writeFile(join(directory, 'sea.json'), JSON.stringify(settings))
-  await run(process.execPath, ['--experimental-sea-config', join(directory, 'sea.json')])
-  await copyFile(process.execPath, made)
-  await run('npx', ['--yes', POSTJECT, made, 'NODE_SEA_BLOB', output, '--sentinel-fuse', FUSE])
-  await rename(made, file)
+  await run(process.execPath, ['--build-sea', join(directory, 'sea.json')])
+  await rename(output, file)
 } finally {
   await rm(directory, { recursive: true, force: true })
 }
