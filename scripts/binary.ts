@@ -26,6 +26,21 @@ const script: Plugin = {
   },
 }
 
+// In that script, `import()` loads only the modules of Node.js. Plugins are imported from an ordinary CommonJS module
+// instead. It has no file, so a hook supplies its source while it is required under the executable's path.
+const pluginLoader: Plugin = {
+  name: 'plugin-loader',
+  setup(bundler) {
+    bundler.onLoad({ filter: /[/\\]agent[/\\]plugins[/\\]import-module\.ts$/ }, () => ({
+      contents: `import { createRequire, registerHooks } from 'node:module'
+const source = 'module.exports = (url) => import(url)'
+const hooks = registerHooks({ load: () => ({ format: 'commonjs', source, shortCircuit: true }) })
+export const importModule = createRequire(process.execPath)(process.execPath)
+hooks.deregister()`,
+    }))
+  },
+}
+
 const { plugins } = COMMAND_BUNDLE
 await mkdir(dirname(file), { recursive: true })
 const directory = await mkdtemp(join(dirname(file), 'binary-'))
@@ -39,7 +54,7 @@ try {
     outfile: main,
     format: 'cjs',
     define,
-    plugins: [script, ...plugins],
+    plugins: [script, pluginLoader, ...plugins],
   })
   assertRunnableBundle(metafile)
   // Without the code cache, Node compiles the whole bundle at each start, which takes twice as long.

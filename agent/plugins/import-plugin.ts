@@ -5,6 +5,7 @@ import { pathToFileURL } from 'node:url'
 import type { RollcallError } from '../../core/common/error.ts'
 import { excerpt, firstLine } from '../../core/common/excerpt.ts'
 import { isSourcePath } from '../../core/sources/custom.ts'
+import { importModule } from './import-module.ts'
 import type { SourcePlugin } from './plugin.ts'
 
 type MakeConfigError = (sentence: string) => RollcallError
@@ -40,7 +41,7 @@ async function importFile(file: string, fail: MakeConfigError): Promise<ModuleEx
     throw fail(`cannot read the plugin file ${file} (${(cause as NodeJS.ErrnoException).code})`)
   }
   try {
-    return await import(pathToFileURL(file).href)
+    return await importModule(pathToFileURL(file).href)
   } catch (cause) {
     throw fail(`cannot load the plugin: ${reasonOf(cause)}`)
   }
@@ -51,7 +52,7 @@ async function importPackage(specifier: string, directory: string, fail: MakeCon
   const entry = resolvePackage(specifier, directory)
   if ('problem' in entry) throw fail(entry.problem)
   try {
-    return await import(pathToFileURL(entry.file).href)
+    return await importModule(pathToFileURL(entry.file).href)
   } catch (cause) {
     // No version of Node.js strips the types of a file under node_modules.
     const isTypeScript = /[/\\]node_modules[/\\].*\.[cm]?ts$/.test(entry.file)
