@@ -1,4 +1,4 @@
-import { tooManyErrors, warnIn } from '../../core/config/config.ts'
+import { warnIn } from '../../core/config/config.ts'
 import { functionConfigSchema, functionSourceSchemas, topologyConfigs } from '../../core/config/function-config.ts'
 import { groupWarnings } from '../../core/config/group-warnings.ts'
 import { registryWarnings } from '../../core/config/registry-warnings.ts'
@@ -45,7 +45,7 @@ export function functionWarnings(functionConfig: object, raw: unknown, file: str
       warnings.push(...groupWarnings({ topologies }, warn))
     }
   } catch (error) {
-    errors.push(error instanceof RangeError ? tooManyErrors(file) : error)
+    errors.push(error)
   }
   const refused = errors.map((thrown) => {
     const error = locatedError(thrown, raw, origin)

@@ -210,17 +210,8 @@ export function parseConfig(raw: RawConfig, origin: ConfigOrigin = INLINE): Conf
     ]
     return warnings.length === 0 ? config : { ...config, warnings }
   } catch (error) {
-    throw locatedError(error instanceof RangeError ? tooManyErrors(origin.file) : error, raw, origin)
+    throw locatedError(error, raw, origin)
   }
-}
-
-/** The error that replaces zod's RangeError: zod passes all issues of a list as the arguments of one call, which overflows the stack. */
-export function tooManyErrors(file: string): Error {
-  return configError(
-    file,
-    [],
-    'Too many values are wrong to check them all. Try the config with only the first entries of its longest list.',
-  )
 }
 
 /** Returns a function that creates warnings with their option's line in `file`, whose content is `raw`. */

@@ -10,10 +10,10 @@ async function runInSmallHeap(t: TestContext, args: string[], files: Record<stri
   return await runCli(args, { cwd: directory.path, env: { NODE_OPTIONS: `--max-old-space-size=${heapMb}` } })
 }
 
-test('a config of more wrong names than can be checked is rejected in a heap of 512 MB', async (t) => {
+test('a config of 200,000 wrong names is rejected with the first of them, in a heap of 512 MB', async (t) => {
   const files = { 'rollcall.yaml': `${NODES} [${'a,'.repeat(200_000)}]` }
   const { code, stderr } = await runInSmallHeap(t, ['config'], files)
-  assert.match(stderr, /Too many values are wrong/)
+  assert.match(stderr, /nodes\[0\]: expected a node name/)
   assert.equal(code, 2)
 })
 
