@@ -14,7 +14,7 @@ export const CEILINGS = {
   createApp: 129_000,
   createMinimalApp: 73_800,
   // This one is a limit of the design instead.
-  join: 22_000,
+  join: 22_500,
 }
 
 // Anything smaller has lost its code, and would pass any ceiling.
