@@ -14,10 +14,19 @@ import { isOlder, versionIn } from './versions.ts'
 
 /** One step for each edit that the project needs. Throws `config` if one of its files cannot be read. */
 export function manualEdits({ directory, host }: FunctionProject, isScheduled: boolean): Step[] {
-  if (host === 'serve') return []
-  if (host === 'worker') return [packageEdits(directory, WORKER_PACKAGES)]
+  const node = nodeEdit(directory)
+  if (host === 'serve') return [node]
+  if (host === 'worker') return [node, packageEdits(directory, WORKER_PACKAGES)]
   const stack = isScheduled ? TEMPLATES.scheduledStack : TEMPLATES.functionStack
-  return [packageEdits(directory, TEMPLATES.stackPackages), stackEdits(directory, stack)]
+  return [node, packageEdits(directory, TEMPLATES.stackPackages), stackEdits(directory, stack)]
+}
+
+/** npx and npm start prefer a Node.js that is a dependency of the project, even if it is too old for rollcall. */
+function nodeEdit(directory: string): Step {
+  const file = join(directory, 'package.json')
+  const version = versionIn(String(fieldsOf(readJsonFile(file)['dependencies'])['node']))
+  if (version === undefined || !isOlder(version, '26.0.0')) return []
+  return [`In ${file}, remove the dependency "node": it is ${version}, and rollcall needs Node.js 26 or later.`]
 }
 
 function packageEdits(directory: string, wanted: Readonly<Record<string, string>>): Step {

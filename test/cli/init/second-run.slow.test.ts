@@ -53,6 +53,15 @@ for (const [host, namedIn] of Object.entries(NAMED_IN)) {
   const [main, staging] = [`rollcall-${host}`, `rollcall-${host}-staging`]
 
   describe(`init ${host} again`, () => {
+    it("with --upgrade says to remove the project's own Node.js, if that is too old", async (t) => {
+      await enterApp(t)
+      await init(host)
+      edit(`${main}/package.json`, '"dependencies": {', '"dependencies": { "node": "24.21.0",')
+      assert.match(await upgrade(host), /1\. In \S+package\.json, remove the dependency "node"/)
+      edit(`${main}/package.json`, '24.21.0', '26.0.0')
+      assert.doesNotMatch(await upgrade(host), /"node"/)
+    })
+
     it('refuses, and advises --upgrade', async (t) => {
       await enterApp(t)
       await init(host)
