@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict'
 import type { HealthDocument } from '../../core/api/documents.ts'
 import { deployLagMs } from '../../core/health/lag.ts'
+import { PENDING_DIALS } from '../peers/erlang/erlang.ts'
 import { until } from '../support/until.ts'
 import type { Cluster } from './lab/cluster.ts'
 import { connectionsOf, peersOf } from './lab/record.ts'
@@ -24,8 +25,6 @@ const LOOKUP_INTERVAL_MS = 250
 // Some reports start a process.
 const REPORT_INTERVAL_MS = 1_000
 const HEALTH_INTERVAL_MS = 500
-const PENDING_DIALS = `{ok, Nodes} = net_kernel:nodes_info(),
-  [Node || {Node, Info} <- Nodes, not lists:member({state, up}, Info), lists:member({type, normal}, Info)]`
 
 const REGISTER_NAME = 'spawn(fun() -> global:register_name({check, node()}, self()), timer:sleep(infinity) end)'
 const UNSEEN_NAMES = '[Node || Node <- nodes([this, visible]), global:whereis_name({check, Node}) =:= undefined]'

@@ -1,10 +1,8 @@
 // A node, a host or the network between the nodes fails.
+import { NO_LINGER } from '../../peers/erlang/erlang.ts'
 import { HOLD_LOCK, provokeStaleLock } from '../../peers/erlang/hanging-sync.ts'
 import { nodeOf, ROLLCALL_HOST } from '../lab/site.ts'
 import type { Scenario } from '../scenario.ts'
-
-// With this, a closed socket is gone at once, as it is after some minutes. A resumed host then learns nothing from it.
-const NO_LINGER = '[inet:setopts(Socket, [{linger, {true, 0}}]) || {_, Socket} <- erlang:system_info(dist_ctrl)]'
 
 export const FAULTS: readonly Scenario[] = [
   {

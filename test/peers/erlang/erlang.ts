@@ -246,4 +246,12 @@ export const COUNT_NODEDOWN = `
   end),
   receive counting -> ok end`
 
+/** With this, a closed socket is gone at once, as it is after some minutes. The other end learns nothing from it. */
+export const NO_LINGER = `[inet:setopts(Socket, [{linger, {true, 0}}])
+  || {_, Socket} <- erlang:system_info(dist_ctrl), is_port(Socket)]`
+
+/** Lists the nodes that a node is still dialling. */
+export const PENDING_DIALS = `{ok, Nodes} = net_kernel:nodes_info(),
+  [Node || {Node, Info} <- Nodes, not lists:member({state, up}, Info), lists:member({type, normal}, Info)]`
+
 export const NODEDOWNS = 'ets:info(losses, size)'

@@ -1,6 +1,7 @@
 // A machine resumes after its peers have given it up, so it has a stale connection to each of them.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { NO_LINGER } from '../erlang.ts'
 import { LAB_TEST as options, openLab } from './names-lab.ts'
 
 // No tick ends a stale connection.
@@ -8,8 +9,6 @@ const NO_TICKS = { flags: ['-kernel', 'net_ticktime', '3600'] }
 const RECORD_CHANGES = `register(changes, spawn(fun() -> net_kernel:monitor_nodes(true), timer:sleep(infinity) end))`
 const SUSPEND_APP = 'spawn(fun() -> erlang:suspend_process(whereis(controller_app)), timer:sleep(infinity) end)'
 const CHANGES = `[Change || {Change, _} <- element(2, process_info(whereis(changes), messages))]`
-// With this, a socket that closes is gone at once, as it is after a suspension of some minutes.
-const NO_LINGER = `[inet:setopts(Socket, [{linger, {true, 0}}]) || {_, Socket} <- erlang:system_info(dist_ctrl)]`
 const DROP_RESETS = 'table ip resets { chain in { type filter hook input priority 0; tcp flags rst drop; }; }'
 
 for (const [situation, prepare] of Object.entries({
