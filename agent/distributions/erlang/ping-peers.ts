@@ -25,13 +25,17 @@ const PING_PEERS = `
   Sent = [{Peer, Tag} || Peer <- Peers, Tag <- [make_ref()], Send(Peer, Tag)],
   [Peer || {Peer, Tag} <- Sent, Replies(Peer, Tag)]`
 
-/** Resolves with the peers that have responded within `timeoutMs`. Opens no connection. */
+/**
+ * Resolves with the peers that have responded within `timeoutMs`. Opens no connection to them. With `on`, that peer of
+ * the relay pings them.
+ */
 export async function pingPeers(
   relay: Connection,
   peers: readonly NodeName[],
-  { timeoutMs, signal }: { timeoutMs: number; signal: AbortSignal },
+  { timeoutMs, ...options }: { timeoutMs: number; signal: AbortSignal; on?: NodeName },
 ): Promise<ReadonlySet<NodeName>> {
+  if (peers.length === 0) return new Set()
   const variables = { Peers: peers.map(atom), Timeout: timeoutMs }
-  const result = await evaluate(relay, PING_PEERS, variables, { timeoutMs: timeoutMs + RELAY_MS, signal })
+  const result = await evaluate(relay, PING_PEERS, variables, { ...options, timeoutMs: timeoutMs + RELAY_MS })
   return new Set(namesOf(result))
 }
