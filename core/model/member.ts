@@ -3,7 +3,7 @@
 // that all layers share.
 import type { ErrorInfo } from '../common/error.ts'
 import type { HostPort } from '../common/host-port.ts'
-import type { NodeName } from './node-name.ts'
+import { isErlangName, type NodeName } from './node-name.ts'
 import { type Notice, noticesOf, type Remarks, remarksOf } from './notice.ts'
 
 /** One node as a source lists it. `id` distinguishes incarnations (restarts) of a node with the same name. */
@@ -56,6 +56,11 @@ export type Observation = {
  */
 export function up(node: NodeName): Member {
   return { node, status: 'up' }
+}
+
+/** Whether a member of a registry is a running node that its peers find through epmd. A service has an `address`. */
+export function isRegisteredErlangNode(member: Member | undefined): boolean {
+  return member?.status === 'up' && member.address === undefined && isErlangName(member.node)
 }
 
 /** Merges lists into one, sorted by name. If several lists have a node, the first entry counts, but `leaving` wins over `up`. */

@@ -1,6 +1,6 @@
 // Runs the core's plan for one node, on the cached responses of the sources.
 import { type CheckedDialable, hostOutside, nodesInside } from '../../core/model/allowlist.ts'
-import { type Member, memberNamed } from '../../core/model/member.ts'
+import { isRegisteredErlangNode, type Member, memberNamed } from '../../core/model/member.ts'
 import { isErlangName, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
 import { droppedNodes } from '../../core/plan/dropped.ts'
 import { nextRequest, type PlanHost } from '../../core/plan/next-request.ts'
@@ -65,8 +65,21 @@ export function planFor(request: PlanRequest, cache: TopologyCache, refresh: Ref
       next: nextRequest(plan, outlook, { topology, isPolled, freezes, hasRegistry, askedAt: refresh.askedAt }),
       delisted: delistedOf([self, ...peers], cache),
       dropped: droppedOf(peers, plan, connected),
+      registry:
+        hasRegistry && cache.sources.length === 1
+          ? { hasCaller: listed !== undefined, leased: leasedOf(peers) }
+          : undefined,
       revision: planRevisionOf(cache),
     }
+  }
+
+  function leasedOf(peers: readonly NodeName[]): NodeName[] {
+    if (!new Set(peers).isDisjointFrom(new Set(connected))) return []
+    const members = cache.snapshot()?.members ?? []
+    const registry = registration.registryOf(cache)
+    return peers.filter(
+      (node) => isRegisteredErlangNode(memberNamed(members, node)) && !registry?.isConnectionless(node),
+    )
   }
 
   return { plan, fallback }

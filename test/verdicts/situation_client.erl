@@ -15,9 +15,10 @@ loop(State) ->
             halt()
     end.
 
-handle({start, Self}, _) ->
+handle({start, Self, Register}, _) ->
     World = #{self => Self, connected => [], visible => [], now => 0},
-    {"{}", #{world => World, view => rollcall_view:new(World), readiness => rollcall_readiness:new(), ready => false}};
+    Readiness = rollcall_readiness:new(#{register => Register, ready_alone_after => none}),
+    {"{}", #{world => World, view => rollcall_view:new(World), readiness => Readiness, ready => false}};
 %% Replies with the plan request.
 handle({tick, Now, Peers}, #{world := #{connected := Before} = Last, view := View} = State) ->
     Connected = [Node || {Node, connected, _} <- Peers],
@@ -49,14 +50,14 @@ connect(Node, World, View) ->
 dial({_, hanging, _}, _, View) ->
     {hanging, View};
 dial({Node, PeerState, Code}, World, View) ->
-    Reach = maps:get(PeerState, #{refusing => running, stopped => stopped, replaced => stopped, silent => unknown}),
-    rollcall_view:dial_failed(Node, {failed, Reach, Code, {error, Code, ""}}, World, View).
+    Reaches = #{refusing => running, stopped => stopped, closed => closed, replaced => stopped, silent => unknown},
+    rollcall_view:dial_failed(Node, {failed, maps:get(PeerState, Reaches), Code, {error, Code, ""}}, World, View).
 
 judge_ready(AreDialsOver, #{world := World, view := View, readiness := Before, ready := WasReady} = State) ->
     #{connected := Connected, now := Now} = World,
     Readiness = rollcall_readiness:record(plan, outcome(View), Now, Before),
     IsSettled = AreDialsOver andalso (Connected =/= [] orelse outcome(View) =:= ok),
-    IsJoined = IsSettled andalso rollcall_view:check_join(Connected, View) =:= joined,
+    IsJoined = IsSettled andalso rollcall_readiness:check_join(Connected, View, Readiness) =:= joined,
     IsReady = WasReady orelse IsJoined orelse rollcall_readiness:verdict(World, View, Readiness) =:= ready,
     State#{readiness := Readiness, ready := IsReady}.
 

@@ -243,6 +243,3 @@
 - name: a new node while the source fails
   history: ['60s: -; failing']
   expect: { ready: false, fine: false, warns: false }
-  client:
-    ready: true
-    why: The client offers both choices, and its `joined` stays false. A sidecar has minPeers 0 for this.

@@ -26,6 +26,8 @@
     join_timeout => non_neg_integer(),
     %% Whether this node checks that all members can reach each other before it dials. The default is `true'.
     join_check => boolean(),
+    %% After how long an outage of discovery makes a node without a peer ready, in ms. By default it never does.
+    ready_alone_after => non_neg_integer(),
     %% A PEM file with the CA certificates that sign the function's certificate. The default is the
     %% system's CAs.
     cacertfile => text(),
@@ -35,8 +37,8 @@
     on_event => fun(([atom()], map(), map()) -> term())
 }.
 -type status() :: #{
-    %% For readiness probes: the node has had every running member, discovery has been down for 30 s, the
-    %% options are `ignore', or there is neither distribution nor a URL. Only `leave/0' clears it.
+    %% For readiness probes: the node has had every running member, it has a peer and discovery has been down for
+    %% 30 s, the options are `ignore', or there is neither distribution nor a URL. Only `leave/0' clears it.
     ready := boolean(),
     %% The node has had its peers with `global' synced, or no other was running, and it has not left.
     joined := boolean(),

@@ -11,12 +11,14 @@
 -module(rollcall_absence).
 
 -export([new/1, connected/2, announced/3, dial_failed/5, retain/3, mark_unlisted/3]).
--export([retired/1, is_retired/2, is_stopped/2, is_gone/2, is_refusing/2, is_lasting/4, explain/2]).
+-export([retired/1, is_retired/2, is_stopped/2, is_closed/2, is_gone/2, is_refusing/2, is_lasting/4, explain/2]).
 -export([has_shut_down/2, has_duplicate/1]).
 -export_type([absences/0]).
 
 -record(absence, {
-    reach = unknown :: rollcall_handshake:reach(),
+    reach = unknown :: running | stopped | unknown,
+    %% Whether only a refused connection shows that it has stopped.
+    is_closed = false :: boolean(),
     %% Whether the last dial showed nothing, so that `reach' may be outdated.
     is_silent = false :: boolean(),
     %% Whether the node has a client or an agent, and has not announced that it leaves or stops.
@@ -56,7 +58,8 @@ dial_failed(Node, {Reach, Cause}, #{now := Now, connected := Connected}, Lag, Ab
     Since = failing_since(Before, Now),
     IsOverdue = is_overdue(Since, Now, Lag),
     Absence = Before#absence{
-        reach = if Reach =:= unknown -> Known; true -> Reach end,
+        reach = next_reach(Known, Reach),
+        is_closed = Reach =:= closed,
         is_silent = Reach =:= unknown,
         is_staying = false,
         is_lost = IsLost orelse Before#absence.is_lost,
@@ -69,6 +72,10 @@ dial_failed(Node, {Reach, Cause}, #{now := Now, connected := Connected}, Lag, Ab
         false when Reach =:= running; IsLost; IsOverdue; IsMisnamed -> {warning, Absences#{Name => Absence}};
         false -> {info, Absences#{Name => Absence}}
     end.
+
+next_reach(Known, unknown) -> Known;
+next_reach(_, closed) -> stopped;
+next_reach(_, Reach) -> Reach.
 
 %% A new node can get the address of a delisted one.
 is_misnamed(#absence{cause = Cause, listing = Listing}) ->
@@ -110,6 +117,11 @@ is_retired(Name, Absences) ->
 -spec is_stopped(binary(), absences()) -> boolean().
 is_stopped(Name, Absences) ->
     (find(Name, Absences))#absence.reach =:= stopped.
+
+%% Whether the node's host has refused the last dial, without a word about the node.
+-spec is_closed(binary(), absences()) -> boolean().
+is_closed(Name, Absences) ->
+    (find(Name, Absences))#absence.is_closed.
 
 %% Whether the node has announced its shutdown, and no failed dial has been recorded since.
 -spec has_shut_down(binary(), absences()) -> boolean().

@@ -89,7 +89,7 @@ describe(Node, {{other_node, Name}, _}, _) ->
         "Dialled ~ts, but the node there calls itself ~ts (~s). "
         "Start each node under the name that its source lists, with its own address as the host.",
     {Cause, io_lib:format(Format, [Node, Name, Cause])};
-describe(Node, {_, Port}, stopped) ->
+describe(Node, {_, Port}, Reach) when Reach =:= stopped; Reach =:= closed ->
     {not_registered, no_connection(Node, "it is running, and that its port ~b is open", Port)};
 describe(Node, {port, Port}, _) ->
     {port_unreachable, no_connection(Node, "its port ~b is open, and that it has the same -proto_dist", Port)};
@@ -115,7 +115,7 @@ describe_resolution(Node, inet6) ->
         "Name each node after its IPv6 address, or a host that its peers can resolve.",
     io_lib:format(Format, [Node]).
 
-epmd_cause(stopped, _) -> not_registered;
+epmd_cause(Reach, _) when Reach =:= stopped; Reach =:= closed -> not_registered;
 epmd_cause(running, erl_epmd) -> not_registered;
 epmd_cause(unknown, erl_epmd) -> epmd_unreachable;
 epmd_cause(_, _CustomModule) -> connect_failed.

@@ -10,8 +10,9 @@
 -export([find_port/1, family/0]).
 -export_type([failure/0, step/0, greeting/0, reach/0]).
 
-%% What a host says about its node. A silent host may be off, or a firewall may hide a running node.
--type reach() :: running | stopped | unknown.
+%% What a host says about its node. A silent host may be off, or a firewall may hide a running node. With `closed', the
+%% host refuses the connection: no epmd or node listens, or a firewall rejects it.
+-type reach() :: running | stopped | closed | unknown.
 %% With `refused', the peer runs but does not accept the alias.
 -type failure() :: {failed, step() | refused}.
 %% Clients on other nodes read this, and expect a port in each tuple.
@@ -114,7 +115,7 @@ ask_host(Node) ->
 ask_port({Host, Port}, Ask) ->
     case gen_tcp:connect(Host, Port, [family(), binary, {active, false}]) of
         {ok, Socket} -> Ask(Socket);
-        {error, econnrefused} -> stopped;
+        {error, econnrefused} -> closed;
         {error, _} -> unknown
     end.
 

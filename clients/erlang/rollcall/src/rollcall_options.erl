@@ -12,6 +12,7 @@
     register => false,
     join_timeout => ?JOIN_TIMEOUT,
     join_check => true,
+    ready_alone_after => none,
     cacertfile => none,
     proxy => none,
     on_event => none
@@ -52,7 +53,8 @@ check_keys(Given) ->
     end.
 
 %% These are what programs get for an unset environment variable. `os:getenv/1' returns `false'.
-is_set(Key, false) -> not lists:member(Key, [url, token, join_timeout, cacertfile, proxy, on_event, ttl]);
+is_set(Key, false) ->
+    not lists:member(Key, [url, token, join_timeout, ready_alone_after, cacertfile, proxy, on_event, ttl]);
 %% A topology may have this name.
 is_set(topology, ignore) -> true;
 is_set(_, Value) when is_atom(Value) -> not ?IS_UNSET(Value);
@@ -79,7 +81,7 @@ value(_, none) ->
     none;
 value(url, Value) ->
     url(text(Value));
-value(join_timeout, Value) ->
+value(Key, Value) when Key =:= join_timeout; Key =:= ready_alone_after ->
     integer(Value, 0, 1 bsl 32 - 1);
 value(join_check, Value) ->
     boolean(Value);
@@ -190,6 +192,7 @@ to_text(Value) ->
 form(url) -> "a URL like https://discovery.example.com, without credentials or a query";
 form(token) -> "a string, or a function that returns one";
 form(join_timeout) -> "an integer of milliseconds, or 0 not to wait";
+form(ready_alone_after) -> "an integer of milliseconds";
 form(join_check) -> "true or false";
 form(register) -> "true, false or a map or keyword list with ttl (milliseconds) and meta (labels)";
 form(proxy) -> "{{host, port}, hosts_without_proxy}";

@@ -2,7 +2,7 @@
 -module(rollcall_peers).
 
 -export([new/1, update/3, add/2, remember/3, remembered/1, is_known/2, listed/1, to_redial/3, missing/4, expected/4]).
--export([forget_verdict/2, reconnects/1, is_formed/3, is_last/3, check_join/3, is_kept_out/3]).
+-export([forget_verdict/2, reconnects/1, lacks_lease/1, is_formed/3, is_last/3, check_join/3, is_kept_out/3]).
 -export_type([peers/0]).
 
 -record(peers, {
@@ -14,6 +14,10 @@
     was_formed = false :: boolean(),
     %% Whether this node is outside the topology's `hosts'.
     is_outside = false :: boolean(),
+    %% If a registry is the only source: whether it lacks this node, and those of `listed' that are Erlang nodes with a
+    %% lease. A plan omits those while a peer is connected.
+    lacks_lease = false :: boolean(),
+    leased = [] :: [binary()],
     %% The distinct outcomes of the sources.
     outcomes = [] :: [binary()],
     %% The connections that the plan has judged.
@@ -39,6 +43,8 @@ update(Plan, Judged, Before) ->
         reconnect = Reconnect,
         was_formed = Formed,
         is_outside = is_map_key(outside, Plan),
+        lacks_lease = maps:get(lacks_lease, Plan),
+        leased = maps:get(leased, Plan),
         outcomes = Outcomes,
         judged = Judged
     },
@@ -75,6 +81,10 @@ forget_verdict(Name, #peers{judged = Judged} = Peers) ->
 -spec reconnects(peers()) -> boolean().
 reconnects(#peers{reconnect = Reconnect}) ->
     Reconnect.
+
+-spec lacks_lease(peers()) -> boolean().
+lacks_lease(#peers{lacks_lease = LacksLease}) ->
+    LacksLease.
 
 -spec remembered(peers()) -> [binary()].
 remembered(#peers{remembered = Remembered}) ->
@@ -148,10 +158,13 @@ check_join([], #peers{is_outside = true, listed = []}, _) ->
     {unjoined, "it is outside the topology's hosts"};
 check_join(Connected, #peers{min_peers = MinPeers}, _) when is_integer(MinPeers), length(Connected) < MinPeers ->
     {unjoined, io_lib:format("minPeers is ~b, and it is connected to ~b", [MinPeers, length(Connected)])};
-check_join([], #peers{listed = Listed}, Absences) ->
-    case lists:all(fun(Name) -> rollcall_absence:is_gone(Name, Absences) end, Listed) of
-        true -> joined;
-        false -> {unjoined, "none of the listed nodes could be connected"}
+check_join([], #peers{listed = Listed, leased = Leased}, Absences) ->
+    AreGone = lists:all(fun(Name) -> rollcall_absence:is_gone(Name, Absences) end, Listed),
+    %% A firewall that rejects connections looks like a host without a node, but a stopped node loses its lease.
+    case [Name || Name <- Leased, rollcall_absence:is_closed(Name, Absences)] of
+        [Name | _] -> {unjoined, [Name, " has a lease, but its host refuses the connection. Check the firewall"]};
+        [] when AreGone -> joined;
+        [] -> {unjoined, "none of the listed nodes could be connected"}
     end;
 check_join(Connected, #peers{listed = Listed}, Absences) ->
     case length([Name || Name <- Listed, rollcall_absence:is_refusing(Name, Absences)]) of

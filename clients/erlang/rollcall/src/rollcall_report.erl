@@ -3,11 +3,12 @@
 
 -export([new/0, troubles/2, is_failing/2, is_shared/1, call_failed/4, planned/2, succeeded/2, retain/2]).
 -export([dialled/3, dial_failed/4, evicted/4, leave_undone/1, undone_error/1, duplicate/2, sync/2, check_listing/2]).
--export([log_arrivals/3, disconnected/2, resync/2]).
+-export([log_arrivals/3, disconnected/2, resync/2, alone/2]).
 -export_type([report/0]).
 -include_lib("kernel/include/logger.hrl").
 
--type subject() :: plan | register | wait | {dial | evict | leave | duplicate | outside | sync | resync, node()}.
+-type subject() ::
+    plan | register | wait | {dial | evict | leave | duplicate | outside | alone | sync | resync, node()}.
 -type level() :: info | notice | warning.
 -record(report, {
     errors = #{} :: #{subject() => {Code :: atom() | binary(), Message :: binary(), At :: integer(), level()}},
@@ -112,6 +113,18 @@ duplicate_error() ->
         "More than one running node is named ~ts. The name may have a loopback address or a shared host name, an old "
         "node may still run, or one node may register twice. Give each node its own name.",
     {error, duplicate_name, io_lib:format(Format, [node()])}.
+
+%% Records why this node stays unready without a peer.
+-spec alone(rollcall_readiness:lone_cause() | none, report()) -> report().
+alone(none, Report) -> succeeded({alone, node()}, Report);
+alone(Cause, Report) -> failed({alone, node()}, {error, Cause, describe_alone(Cause)}, warning, Report).
+
+describe_alone(outage) ->
+    "This node has no peer and discovery is down, so it is not ready: its cluster may be running without it. "
+    "If it may serve alone, as the only replica or after a scale to zero, set the ready_alone_after option.";
+describe_alone(unregistered) ->
+    "This node has no peer and does not register, so it is not ready: the topology's only source is a registry, "
+    "where no other node can find it. Set the register option to true.".
 
 %% Records whether `global:sync/0' hangs.
 -spec sync({hangs, Silent :: [node()]} | ended, report()) -> report().

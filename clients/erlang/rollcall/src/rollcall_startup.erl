@@ -21,13 +21,17 @@
     unsynced = none :: pid() | none,
     silent = [] :: [node()],
     is_planning = false :: boolean(),
-    readiness = rollcall_readiness:new() :: rollcall_readiness:readiness()
+    readiness :: rollcall_readiness:readiness()
 }).
 -opaque startup() :: #startup{}.
 
 -spec new(rollcall_root:config()) -> startup().
 new(#{register := Register} = Config) ->
-    Startup = #startup{join_timeout = rollcall_options:join_timeout(Config), registration = pending},
+    Startup = #startup{
+        join_timeout = rollcall_options:join_timeout(Config),
+        registration = pending,
+        readiness = rollcall_readiness:new(Config)
+    },
     case Register of
         false -> Startup#startup{registration = before_plan};
         _ -> Startup
@@ -133,9 +137,9 @@ record(Call, Outcome, Now, #startup{readiness = Readiness} = Startup) ->
 -spec check_join({pid(), Progress}, rollcall_view:view(), startup()) -> {joined, startup()} | unchanged when
     Progress :: {settled, [node()]} | {silent, [node(), ...], Peers :: [node()] | incomplete}.
 check_join({Pid, {settled, Nodes}}, View, #startup{phase = {joining, Pid}} = Startup) ->
-    conclude(rollcall_view:check_join(Nodes, View), Startup);
+    conclude(rollcall_readiness:check_join(Nodes, View, Startup#startup.readiness), Startup);
 check_join({Pid, {silent, [Node | _], Peers}}, View, #startup{phase = {joining, Pid}} = Startup) ->
-    case Peers =/= incomplete andalso rollcall_view:check_join(Peers, View) of
+    case Peers =/= incomplete andalso rollcall_readiness:check_join(Peers, View, Startup#startup.readiness) of
         joined -> rollcall_readiness:set_ready(true);
         _ -> ok
     end,
@@ -152,18 +156,22 @@ conclude(Unjoined, _) ->
     rollcall_root:end_start(Unjoined),
     unchanged.
 
-%% Makes the node ready if an outage has lasted long enough. Returns when to check again.
--spec check_ready(rollcall_view:world(), rollcall_view:view(), startup()) -> delay().
+%% Makes the node ready if an outage has lasted long enough. Returns when to check again, and why the node stays
+%% unready without a peer, if its user should know.
+-spec check_ready(rollcall_view:world(), rollcall_view:view(), startup()) ->
+    {delay(), rollcall_readiness:lone_cause() | none}.
 check_ready(World, View, #startup{phase = {joining, _}, readiness = Readiness}) ->
     case not rollcall_readiness:is_ready() andalso rollcall_readiness:verdict(World, View, Readiness) of
         ready ->
             ?LOG_WARNING("rollcall: the function or a source is still down, so this node is ready without a join"),
             rollcall_readiness:set_ready(true),
-            never;
+            {never, none};
         {wait, Delay} ->
-            Delay;
+            {Delay, none};
+        {alone, Cause} ->
+            {never, Cause};
         _ ->
-            never
+            {never, none}
     end;
 check_ready(_, _, _) ->
-    never.
+    {never, none}.

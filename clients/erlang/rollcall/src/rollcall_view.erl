@@ -11,7 +11,7 @@
 -export([count_peers/2, confirm_formed/1, left/1, check_join/2, is_kept_out/2]).
 -export([listed/1, members/1, outcomes/1, is_formed/1, is_uninformed/1, is_peer/2, is_missing/3, has_gone/3]).
 -export([is_member/2, is_leaver/2, has_peer/2, missing/2, absent_leavers/2, health_report/2, delisted/2]).
--export([status/1]).
+-export([lacks_lease/1, status/1]).
 -export_type([view/0, world/0]).
 
 %% Atoms are never freed, and a node has room for a million.
@@ -294,6 +294,11 @@ outcomes(#view{sources = Sources}) ->
 -spec reconnects(view()) -> boolean().
 reconnects(#view{peers = Peers}) ->
     rollcall_peers:reconnects(Peers).
+
+%% Whether a registry is the only source, and did not have this node at the last plan.
+-spec lacks_lease(view()) -> boolean().
+lacks_lease(#view{peers = Peers}) ->
+    rollcall_peers:lacks_lease(Peers).
 
 -spec is_formed(view()) -> boolean().
 is_formed(#view{is_formed = IsFormed}) ->

@@ -5,15 +5,16 @@ import { openCluster } from '../../../support/cluster.ts'
 import { nowhere, responds, serveLoopback } from '../../../support/loopback.ts'
 import { joinReleases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
-import { labSuite, openLab, startAlone, statusOf, untilStatus } from './client-lab.ts'
+import { filterPackets, labSuite, logOf, openLab, PATIENT, startAlone, statusOf, untilStatus } from './client-lab.ts'
 import { stubPlan } from './stub-plan.ts'
 
 // The members never drop a dead node.
 const NO_TICKS = ['-kernel', 'net_ticktime', '3600']
+const MAY_BE_ALONE = 'ready_alone_after => 1000'
 
 for (const otp of joinReleases) {
   describe(`ready, on OTP ${otp}`, labSuite(otp), () => {
-    it('becomes true in an outage of the function or a source, but not after a mistake in the node', async (t) => {
+    it('becomes true without a peer only with ready_alone_after, in an outage, and without a mistake in the node', async (t) => {
       const serve = async (handle) => (await serveLoopback(t, handle)).url
       const failedSource = (minPeers?: number) =>
         serve(
@@ -23,10 +24,10 @@ for (const otp of joinReleases) {
         [await serve(responds('', 401)), 'troubles', /HTTP 401/],
         [await serve(responds('', 302, { Location: '/login' })), 'troubles', /HTTP 302, Location: \/login/],
         [await failedSource(1), 'sources', /failed/],
-        [await nowhere(), 'troubles', /token fun failed/, 'token => fun() -> error(no_token) end'],
+        [await nowhere(), 'troubles', /token fun failed/, `${MAY_BE_ALONE}, token => fun() -> error(no_token) end`],
       ] as const
       const unready = await Promise.all(
-        mistakes.map(async ([url, key, expected, options]) => {
+        mistakes.map(async ([url, key, expected, options = MAY_BE_ALONE]) => {
           const node = await startAlone(t, otp, url, options)
           await untilStatus(node, key, expected)
           return node
@@ -39,6 +40,11 @@ for (const otp of joinReleases) {
         await failedSource(),
       ]
       for (const node of await Promise.all(outages.map((url) => startAlone(t, otp, url)))) {
+        await untilStatus(node, 'troubles', /no peer and discovery is down/)
+        assert.match(await logOf(node), /WARNING.*\n.*set the ready_alone_after option/)
+        unready.push(node)
+      }
+      for (const node of await Promise.all(outages.map((url) => startAlone(t, otp, url, MAY_BE_ALONE)))) {
         await untilStatus(node, 'ready', 'true')
         assert.equal(await statusOf(node, 'joined'), 'false')
       }
@@ -51,13 +57,37 @@ for (const otp of joinReleases) {
       await lab.stopFunction()
       const heal = lab.split([3], [2])
       const [held, alone] = await Promise.all([lab.boot(3), lab.boot(4)])
-      await lab.start(held)
-      await lab.start(alone)
+      await lab.start(held, 'ready_alone_after => 30000')
+      await lab.start(alone, 'ready_alone_after => 30000')
       await untilStatus(alone, 'ready', 'true')
       await untilStatus(held, 'troubles', /cannot reach each other/)
       assert.equal(await statusOf(held, 'ready'), 'false')
       heal()
       await untilStatus(held, 'ready', 'true')
+    })
+
+    it('stays false beside a node with a lease whose firewall rejects epmd, until that node has gone', async (t) => {
+      const lab = await openLab(t, otp)
+      const [member] = await lab.cluster([1])
+      for (const host of [1, 2]) filterPackets(lab.host(host), 'iifname != "lo" tcp dport 4369 reject')
+      const added = await lab.boot(2)
+      await lab.start(added, PATIENT)
+      assert.match(await logOf(added), /has a lease, but its host refuses the connection/)
+      assert.deepEqual([await statusOf(member, 'ready'), await statusOf(added, 'ready')], ['true', 'false'])
+      await member.evaluate('rollcall:leave()')
+      await untilStatus(added, 'ready', 'true')
+    })
+
+    it('stays false without register in a registry, and says so until it has a peer', async (t) => {
+      const lab = await openLab(t, otp)
+      const forgetful = await lab.boot(1)
+      await lab.start(forgetful, `${PATIENT}, register => false`)
+      assert.equal(await statusOf(forgetful, 'ready'), 'false')
+      assert.match(await statusOf(forgetful, 'troubles'), /Set the register option/)
+      assert.match(await logOf(forgetful), /WARNING.*\n.*Set the register option/)
+      await lab.cluster([2])
+      await untilStatus(forgetful, 'ready', 'true')
+      await untilStatus(forgetful, 'troubles', '#{}')
     })
 
     for (const listed of [
