@@ -60,8 +60,8 @@ child_spec(Options) ->
     #{id => ?MODULE, start => {?MODULE, start_link, [Options]}}.
 
 %% @doc Starts the client, and waits until the node has joined, for `join_timeout' at most. It never fails because of
-%% the function. Returns `ignore' if the node is not distributed or there is no `url', so that the same code runs in
-%% development. Options that can never work give `{error, {rollcall, Message}}'.
+%% the function. Returns `ignore' if there is no `url', so that the same code runs in development. A node that is not
+%% distributed does not wait, and joins once it is. Options that can never work give `{error, {rollcall, Message}}'.
 -spec start_link(options() | [{atom(), term()}] | unset()) -> {ok, pid()} | ignore | {error, term()}.
 start_link(Options) ->
     rollcall_root:start_link(Options).

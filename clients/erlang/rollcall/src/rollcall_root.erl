@@ -18,6 +18,8 @@
 -define(SHUTDOWN, 1400).
 -define(CHILD_SHUTDOWN, 100).
 -define(LEAVE_TIMEOUT, 30000).
+%% How often a node without a name checks whether it has got one.
+-define(NAME_CHECK, 500).
 
 %% The checked options, and the prepared calls to the function.
 -type config() :: #{http := rollcall_http:http(), atom() => term()}.
@@ -94,9 +96,6 @@ init(Given) ->
     Checked = rollcall_options:check(Given),
     rollcall_readiness:set_standalone(Checked =:= none andalso not is_alive()),
     case Checked of
-        {ok, _} when node() =:= nonode@nohost ->
-            ?LOG_NOTICE("rollcall: this node is not distributed (-name or -sname), so it does not join a cluster"),
-            ignore;
         {ok, Options} ->
             open(Options);
         none ->
@@ -113,8 +112,7 @@ open(#{join_timeout := Timeout} = Options) ->
     Start = begin_start(Timeout),
     case {rollcall_http:open(Options), whereis(rollcall_agent)} of
         {{ok, Http}, undefined} ->
-            Root = #root{config = Options#{http => Http}, start = Start},
-            {ok, lists:foldl(fun(Module, Next) -> start_child(Module, 0, Next) end, Root, ?CHILDREN)};
+            {ok, start_children(#root{config = Options#{http => Http}, start = Start})};
         {{ok, _}, Sidecar} ->
             {stop, {already_started, Sidecar}};
         {{error, Message}, _} ->
@@ -132,7 +130,7 @@ handle_call(await_join, _, Root) ->
 handle_call(leave, From, #root{phase = {leaving, Callers}} = Root) ->
     {noreply, Root#root{phase = {leaving, [From | Callers]}}};
 handle_call(leave, _, #root{children = []} = Root) ->
-    {reply, ok, Root};
+    {reply, ok, Root#root{phase = out}};
 handle_call(leave, From, Root) ->
     Next = stop_child(rollcall_lease, Root),
     rollcall_client:notify(leave),
@@ -162,6 +160,8 @@ handle_info(join_timeout, #root{start = {waiting, _}, config = #{join_timeout :=
         end,
     ?LOG(Level, "rollcall: this node has not joined within join_timeout (~b ms), and keeps trying", [Timeout]),
     {noreply, release_start(Root)};
+handle_info(check_name, #root{phase = member} = Root) ->
+    {noreply, start_children(Root)};
 handle_info({'EXIT', Pid, Reason}, #root{children = Children} = Root) ->
     case lists:keyfind(Pid, #child.process, Children) of
         false -> {noreply, Root};
@@ -180,6 +180,9 @@ terminate(_, Root) ->
 
 %% The callers that wait
 
+begin_start(_) when node() =:= nonode@nohost ->
+    ?LOG_NOTICE("rollcall: this node is not distributed (-name or -sname), so it joins a cluster only once it is"),
+    over;
 begin_start(0) ->
     over;
 begin_start(Timeout) ->
@@ -202,6 +205,13 @@ reply_all(Callers) ->
     lists:foreach(fun(From) -> gen_server:reply(From, ok) end, Callers).
 
 %% Children
+
+%% A device may start its distribution only once it has an address.
+start_children(Root) when node() =:= nonode@nohost ->
+    erlang:send_after(?NAME_CHECK, self(), check_name),
+    Root;
+start_children(Root) ->
+    lists:foldl(fun(Module, Next) -> start_child(Module, 0, Next) end, Root, ?CHILDREN).
 
 start_child(Module, Delay, #root{config = Config} = Root) ->
     Child = #child{module = Module, process = {crashed, <<>>}, started_at = now_ms(), delay = Delay},

@@ -6,6 +6,7 @@ import { nowhere, responds, serveLoopback } from '../../../support/loopback.ts'
 import { joinReleases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import { filterPackets, labSuite, logOf, openLab, PATIENT, startAlone, statusOf, untilStatus } from './client-lab.ts'
+import { startClient } from './erlang-client.ts'
 import { stubPlan } from './stub-plan.ts'
 
 // The members never drop a dead node.
@@ -133,7 +134,8 @@ for (const otp of joinReleases) {
       const [local, named] = await Promise.all([boot('a@127.0.0.1', { isDistributed: false }), boot('b@127.0.0.1')])
       const ready = (options: string) => `ignore = rollcall:start_link(${options}), maps:get(ready, rollcall:status())`
       assert.equal(await local.evaluate(ready('nil')), 'true')
-      assert.equal(await local.evaluate(ready(`#{url => "${await nowhere()}", topology => web}`)), 'false')
+      await startClient(local, `url => "${await nowhere()}", topology => web`)
+      assert.equal(await statusOf(local, 'ready'), 'false')
       assert.equal(await named.evaluate(ready('ignore')), 'true')
       assert.equal(await named.evaluate(ready('#{url => ignore}')), 'false')
       assert.equal(await named.evaluate(ready('nil')), 'false')

@@ -122,6 +122,19 @@ for (const otp of joinReleases) {
       for (const node of nodes) await untilStatus(node, 'joined', 'true')
     })
 
+    it('returns at once on a node without a name, which joins when it starts its distribution', async (t) => {
+      const lab = await openLab(t, otp)
+      const [member] = await lab.cluster([1])
+      const [device, gone] = await Promise.all([2, 3].map((number) => lab.boot(number, { isDistributed: false })))
+      for (const node of [device, gone]) {
+        assert.deepEqual(await seenAtStart(lab, node), { peers: 0, hasLeader: false, joined: false })
+      }
+      await gone.evaluate(`rollcall:leave(), {ok, _} = net_kernel:start(['${gone.node}'])`)
+      await device.evaluate(`{ok, _} = net_kernel:start(['${device.node}'])`)
+      await untilStatus(device, 'ready', 'true')
+      assert.equal(await member.evaluate('nodes()'), `['${device.node}']`)
+    })
+
     it('does not take a failed source for an empty cluster', async (t) => {
       const sources = [{ http: { url: 'http://127.0.0.1:9000/nodes', node: '{node}' } }]
       const lab = await openLab(t, otp, { listed: [1], web: { sources } })
