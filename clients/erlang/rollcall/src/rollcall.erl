@@ -51,7 +51,9 @@
     %% The connections to peers that have ended, by OTP's `nodedown_reason', each with its last peer. Latest first.
     disconnects := [#{reason := atom(), count := pos_integer(), node := node()}],
     %% The current errors: `plan', `register', `wait' (long polling), or a peer that is not connected.
-    troubles := #{plan | register | wait | node() => unicode:chardata()}
+    troubles := #{plan | register | wait | node() => unicode:chardata()},
+    %% The peers that are still connected although no source lists them, each with how to end that.
+    remarks := #{node() => unicode:chardata()}
 }.
 
 %% @doc Returns the child spec for a supervisor. In Elixir, `{:rollcall, url: ..., topology: ...}' is a child.

@@ -3,7 +3,7 @@
 
 -export([new/0, troubles/2, is_failing/2, is_shared/1, call_failed/4, planned/2, succeeded/2, retain/2]).
 -export([dialled/3, dial_failed/4, evicted/4, leave_undone/1, undone_error/1, duplicate/2, sync/2, check_listing/2]).
--export([log_arrivals/3, disconnected/2, resync/2, alone/2]).
+-export([log_arrivals/3, disconnected/2, resync/2, alone/2, remarks/1]).
 -export_type([report/0]).
 -include_lib("kernel/include/logger.hrl").
 
@@ -39,6 +39,14 @@ troubles(Missing, #report{errors = Errors}) ->
 
 key({_, Node}) -> Node;
 key(Call) -> Call.
+
+%% What is no error, but may need an operator.
+-spec remarks(Delisted :: [node()]) -> #{node() => binary()}.
+remarks(Delisted) ->
+    Format =
+        "~ts is still connected, but no source lists it. Stop it, or list it again. rollcall disconnects it only with "
+        "disconnect: absent in the topology's policy.",
+    maps:from_list([{Node, unicode:characters_to_binary(io_lib:format(Format, [Node]))} || Node <- Delisted]).
 
 -spec is_failing(subject(), report()) -> boolean().
 is_failing(Subject, #report{errors = Errors}) ->
