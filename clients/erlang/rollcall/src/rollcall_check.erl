@@ -75,9 +75,12 @@ enlist({Node, Group}, #{contact := Contact} = Check, Listed) ->
 enlist_without_client(#member{node = Node, group = Group} = Member, IsListed) ->
     case call(Member, {erlang, whereis, [rollcall_agent]}, ?RESPONSE) of
         {ok, Agent} when is_pid(Agent); IsListed -> [{Member, none}];
-        {ok, _} -> [{Member#member{is_guest = true}, none} || rollcall_global:takes_part(Group, Node)];
+        {ok, _} -> [{Member#member{is_guest = is_guest(Member)}, none} || rollcall_global:takes_part(Group, Node)];
         {error, _} -> []
     end.
+
+is_guest(#member{node = Node} = Member) ->
+    not rollcall_guest:runs_this_app(Node, fun(Call) -> call(Member, Call, ?RESPONSE) end).
 
 connections_across(Replies, Own, Other) ->
     Across = fun({#member{group = Group} = Member, Reply}) ->

@@ -150,14 +150,18 @@ survey([Peer | _] = Responding, Start) ->
     %% The peer itself must still respond, and a node that has just stopped is not connected to it any more.
     Connected = peers_of(Peer, Start),
     Silent = lists:sort([Node || {Node, {error, down}} <- Replies, lists:member(Node, Connected)]),
-    %% A guest, such as a remote shell, is not listed and has no client or agent.
-    Guests = [Node || {Node, {ok, undefined}} <- Replies, not is_listed(Node, Start)],
+    Guests = [Node || {Node, {ok, undefined}} <- Replies, is_guest(Node, Peer, Start)],
     Peers = peers(Start) -- Silent,
     Missing = Connected -- [node() | Peers ++ Silent ++ Guests],
     case Missing =:= [] andalso are_dials_over(Peers, Start) of
         true -> {Silent, Peers};
         false -> {Silent, incomplete}
     end.
+
+%% For a node without a client or agent, which this node reaches through `Peer'.
+is_guest(Node, Peer, Start) ->
+    Call = fun({Module, Name, Arguments}) -> call(Peer, {erpc, call, [Node, Module, Name, Arguments]}, Start) end,
+    not is_listed(Node, Start) andalso not rollcall_guest:runs_this_app(Node, Call).
 
 %% Makes `From' ask each node for its client. The time is limited here, because `From' blocks beyond any timeout of its
 %% own once an application has filled the buffer of its connection to a dead node.

@@ -4,17 +4,22 @@ import { describe, it, type TestContext } from 'node:test'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
-import { filterPackets, type LabOptions, labSuite, logOf, openLab, PATIENT, untilStatus } from './client-lab.ts'
+import { filterPackets, labSuite, logOf, openLab, PATIENT, untilStatus } from './client-lab.ts'
 import { lossesOf } from './erlang-client.ts'
 
 const [GUEST, NEW] = [3, 4]
 
+interface GuestOptions {
+  readonly basename?: string
+  readonly flags?: readonly string[]
+}
+
 for (const otp of joinReleases) {
   /** Connects a guest to two members, and boots a new node. No source lists that either, so it makes the check. */
-  async function setUp(t: TestContext, { guestFlags = [], ...options }: LabOptions & { guestFlags?: string[] } = {}) {
-    const lab = await openLab(t, otp, { listed: [1, 2], ...options })
+  async function setUp(t: TestContext, { basename = 'shell', flags = [] }: GuestOptions = {}) {
+    const lab = await openLab(t, otp, { listed: [1, 2] })
     const members = await lab.cluster([1, 2])
-    const guest = await lab.boot(GUEST, { client: 'none', flags: guestFlags })
+    const guest = await lab.boot(GUEST, { name: `${basename}@${lab.host(GUEST).address}`, client: 'none', flags })
     for (const { node } of members) await guest.evaluate(`true = net_kernel:connect_node('${node}')`)
     await guest.evaluate('global:sync()')
     return { lab, members, guest, added: await lab.boot(NEW) }
@@ -41,7 +46,7 @@ for (const otp of joinReleases) {
     })
 
     it('keeps a hidden node that cannot reach the new one', async (t) => {
-      const { lab, guest, added } = await setUp(t, { guestFlags: ['-hidden'] })
+      const { lab, guest, added } = await setUp(t, { flags: ['-hidden'] })
       lab.split([GUEST], [NEW])
       await lab.start(added, PATIENT)
       assert.equal(await guest.evaluate('length(nodes(hidden))'), '2')
@@ -52,7 +57,17 @@ for (const otp of joinReleases) {
       lab.split([GUEST], [1, 2, NEW])
       await lab.start(added, 'join_timeout => 0')
       await until('the members', async () => (await added.evaluate('length(nodes())')) === String(members.length))
-      assert.doesNotMatch(await logOf(added), /disconnected app/)
+      assert.doesNotMatch(await logOf(added), /disconnected shell/)
+    })
+
+    it("is held by a node with the new node's basename, which is no guest, until the two reach each other", async (t) => {
+      const { lab, members, guest: oldBuild, added } = await setUp(t, { basename: 'app' })
+      const repair = lab.split([GUEST], [NEW])
+      await lab.start(added, 'join_timeout => 0')
+      await untilStatus(added, 'troubles', /cannot reach each other/)
+      repair()
+      await untilFullMesh([...members, oldBuild, added])
+      assert.equal(await lossesOf([...members, oldBuild, added]), 0)
     })
 
     const holds = {
@@ -62,7 +77,9 @@ for (const otp of joinReleases) {
         return lab.startFunction({ web: { sources: [{ static: { nodes: [1, 2].map(lab.name) } }, failing] } })
       },
       'the members remember it as listed': async ({ lab, members, guest }) => {
-        await lab.startFunction({ listed: [1, 2, GUEST] })
+        await lab.startFunction({
+          web: { sources: [{ static: { nodes: [...members, guest].map(({ node }) => node) } }] },
+        })
         const isListed = async () =>
           (await members[0].evaluate(`rollcall_client:listing('${guest.node}')`)) === 'listed'
         await until('a plan with the node', isListed)
