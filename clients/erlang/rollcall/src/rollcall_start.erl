@@ -7,6 +7,9 @@
 %% `global' cannot sync until a silent node has timed out, which takes `net_ticktime'. Meanwhile the client gets
 %% `{Pid, {silent, Nodes, Peers}}', with `incomplete' for the peers while this node lacks a running member. It gets
 %% `{Pid, {sync, {hangs, SilentNodes}}}' while a sync is overdue, and `ended' after that.
+%%
+%% `global' never syncs with a node that has `-connect_all false' or is not an Erlang node. Such a node counts as a
+%% hidden one does: it is a peer only if it is listed.
 -module(rollcall_start).
 
 -export([start_link/1, planned/3]).
@@ -27,7 +30,9 @@
     began_at :: integer(),
     %% When the plan last changed, a connection came up, or a slow sync ended.
     changed_at :: integer(),
-    plan = none :: none | {Listed :: [binary()], IsComplete :: boolean()}
+    plan = none :: none | {Listed :: [binary()], IsComplete :: boolean()},
+    %% The connections that have turned out to be to a node without `global'.
+    without_global = [] :: [{node(), map()}]
 }).
 
 -spec start_link(pos_integer()) -> pid().
@@ -64,6 +69,7 @@ wait(#start{timeout = Timeout, began_at = BeganAt, plan = Previous} = Start) ->
         {plan, Plan} -> watch(Start#start{plan = Plan, changed_at = now_ms()});
         {nodeup, _} -> watch(Start#start{changed_at = now_ms()});
         {nodedown, _} -> watch(Start);
+        {without_global, New} -> watch(Start#start{without_global = New ++ Start#start.without_global});
         {'DOWN', _, _, _, _} -> ok
     after Tick -> watch(Start)
     end.
@@ -75,7 +81,7 @@ is_settled([], _) ->
 is_settled(Peers, Start) ->
     Connections = connections(),
     are_dials_over(Peers, Start) andalso
-        sync(nodes(), Start) andalso
+        sync(to_sync(Start), Start) andalso
         peers(Start) =:= Peers andalso
         connections() =:= Connections andalso
         are_dials_over(Peers, Start).
@@ -84,8 +90,11 @@ is_settled(Peers, Start) ->
 connections() ->
     lists:sort(nodes(visible, #{connection_id => true})).
 
+to_sync(#start{without_global = WithoutGlobal}) ->
+    connections() -- WithoutGlobal.
+
 peers(Start) ->
-    lists:sort(nodes() ++ [Node || Node <- nodes(hidden), is_listed(Node, Start)]).
+    lists:usort([Node || {Node, _} <- to_sync(Start)] ++ [Node || Node <- nodes(connected), is_listed(Node, Start)]).
 
 is_listed(_, #start{plan = none}) -> false;
 is_listed(Node, #start{plan = {Listed, _}}) -> lists:member(atom_to_binary(Node), Listed).
@@ -101,34 +110,62 @@ are_dials_over(Peers, #start{timeout = Timeout, changed_at = ChangedAt, plan = P
         _ -> Quiet >= Timeout div 2
     end.
 
-%% Waits for the global names. Returns whether this node has all peers of a peer too, which a plan may not list yet.
-%% It waits only briefly for those, because `global' never connects a guest with `-connect_all false'.
+%% Waits for the global names. Returns `false' if the peers may still change.
 sync([], _) ->
     true;
-sync([Peer | _], #start{changed_at = ChangedAt} = Start) ->
+sync([{Peer, _} | _] = Connections, Start) ->
     case application:get_env(kernel, connect_all, true) of
         true ->
-            BeganAt = now_ms(),
-            await_sync(Start),
-            %% `global' dials those only after the sync, so the wait begins again after a slow one.
-            WasSlow = now_ms() - BeganAt > ?TICK,
-            [self() ! synced || WasSlow],
-            Missing = peers_of(Peer, Start) -- nodes([this, connected]),
-            Missing =:= [] orelse (not WasSlow andalso now_ms() - ChangedAt >= response_time(Start));
+            Results = await_sync(Connections, Start),
+            case [Connection || {without_global, Connection} <- Results] of
+                [] ->
+                    has_peers_of(Peer, lists:member(slow, Results), Start);
+                WithoutGlobal ->
+                    self() ! {without_global, WithoutGlobal},
+                    false
+            end;
         false ->
             true
     end.
 
-await_sync(#start{client = Client} = Start) ->
+%% Whether this node has all peers of a peer too, which a plan may not list yet. It waits only briefly for those,
+%% because `global' never connects a guest with `-connect_all false'.
+has_peers_of(Peer, WasSyncSlow, #start{changed_at = ChangedAt} = Start) ->
+    %% `global' dials those only after the sync, so the wait begins again after a slow one.
+    [self() ! synced || WasSyncSlow],
+    Missing = peers_of(Peer, Start) -- nodes([this, connected]),
+    Missing =:= [] orelse (not WasSyncSlow andalso now_ms() - ChangedAt >= response_time(Start)).
+
+await_sync(Connections, #start{client = Client} = Start) ->
     Watcher = self(),
     OverdueAt = now_ms() + ?SYNC_OVERDUE,
     Job = rollcall_job:start(fun() ->
         timer:sleep(response_time(Start) div 2),
         watch_sync(fun(Progress) -> Client ! {Watcher, Progress} end, OverdueAt, Start)
     end),
-    global:sync(),
+    Results = rollcall_job:map(fun sync_with/1, Connections),
     rollcall_job:stop(Job),
-    [Client ! {Watcher, {sync, ended}} || now_ms() >= OverdueAt].
+    [Client ! {Watcher, {sync, ended}} || now_ms() >= OverdueAt],
+    Results.
+
+%% `global' syncs meanwhile, in several round trips, so the question delays no join. It has no timeout, because the sync
+%% would wait for a silent node too.
+sync_with({Node, _} = Connection) ->
+    Question = {application, get_env, [kernel, connect_all, true]},
+    case rollcall_group:call(rollcall_group:own(), Node, Question, infinity) of
+        {ok, false} -> {without_global, Connection};
+        {error, exception} -> {without_global, Connection};
+        _ -> time_sync(Node)
+    end.
+
+%% A sync would dial a node that has disconnected. With a node of another global group, it returns at once.
+time_sync(Node) ->
+    BeganAt = now_ms(),
+    [global:sync([Node]) || lists:member(Node, nodes())],
+    case now_ms() - BeganAt > ?TICK of
+        true -> slow;
+        false -> prompt
+    end.
 
 %% Runs until the sync ends, because a member can die at any time.
 watch_sync(Tell, OverdueAt, Start) ->
@@ -140,7 +177,8 @@ watch_sync(Tell, OverdueAt, Start) ->
 
 %% Finds the nodes that respond neither to this node nor to a peer. Only the peer can tell them from a firewall.
 survey(Start) ->
-    case [Node || {Node, {ok, _}} <- ping(node(), nodes(), Start)] of
+    Nodes = [Node || {Node, _} <- to_sync(Start)],
+    case [Node || {Node, {ok, _}} <- ping(node(), Nodes, Start)] of
         [] -> {[], incomplete};
         Responding -> survey(Responding, Start)
     end.
