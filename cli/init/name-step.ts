@@ -20,7 +20,7 @@ interface NameContext {
 }
 
 const SCRIPT = 'priv/node-name.sh'
-const PURPOSE = 'to name each node after its address unless RELEASE_NODE has an @'
+const PURPOSE = 'to name each node after its address (set node_address to choose one)'
 
 /** Says how to name the nodes, or that the project's own names can stay. */
 export function nameStep(context: NameContext): Step {

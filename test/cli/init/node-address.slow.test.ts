@@ -32,7 +32,7 @@ const SYSTEMS = { 'dash without ip': SLIM, 'bash with iproute2': SERVER, BusyBox
 const IPV6 = '-proto_dist inet6_tcp'
 const DUAL = ['eth0 10.0.0.5/24 fd00::5/64 2001:db8::5/64']
 const DOCKER = ['docker0 172.17.0.1/16 fd12::1/64', 'br-0123456789ab 192.168.16.1/20']
-const NOT_PRIVATE = /^rollcall: no private address found.*RELEASE_NODE=shop@<address>\.\n$/
+const NOT_PRIVATE = /^rollcall: no private address found.* node_address\.\n$/
 // A DigitalOcean droplet: no peer reaches the private address of eth0.
 const DROPLET = { links: ['eth0 203.0.113.1/24 10.19.0.5/16', 'eth1 10.114.0.2/20'] }
 const SITUATIONS: Record<string, Situation> = {
@@ -49,7 +49,7 @@ const SITUATIONS: Record<string, Situation> = {
   'two private networks': {
     ...DROPLET,
     address: '10.19.0.5',
-    warning: /^.* uses 10\.19\.0\.5, not 10\.114\.0\.2\. To choose, set RELEASE_NODE=shop@<address>\.\n$/,
+    warning: /^.* uses 10\.19\.0\.5, not 10\.114\.0\.2\. To choose, set .* node_address\.\n$/,
   },
   'three public addresses': {
     links: ['eth0 203.0.113.5/24', 'eth1 198.51.100.5/24', 'eth2 192.0.2.5/24'],
@@ -135,12 +135,34 @@ describe('the naming script names the node', {
     [['RELEASE_NODE=own@web', 'RELEASE_DISTRIBUTION=name'], 'name own@web'],
     [['RELEASE_NODE=own@web.test', 'RELEASE_DISTRIBUTION=none'], 'none own@web.test'],
     [['RELEASE_COMMAND=rpc', 'RELEASE_NODE=own', 'RELEASE_DISTRIBUTION=sname'], 'name shop@10.19.0.5'],
+    [['node_address=10.114.0.2'], 'name shop@10.114.0.2'],
+    [['node_address=fd00::5', 'node_basename=shop-41'], `name shop-41@fd00::5 ${IPV6}`],
+    [['node_address=web'], 'sname shop@web'],
+    [['RELEASE_NODE=own@web', 'node_basename=own', 'node_address=web'], 'sname own@web'],
+    [['RELEASE_COMMAND=rpc', 'RELEASE_NODE=own@web', 'node_basename=shop-41'], 'sname own@web'],
     [['RELEASE_COMMAND=eval', 'RELEASE_DISTRIBUTION=none'], 'none shop@10.19.0.5'],
   ] as const) {
     it(`${expected}, without a warning, given ${env.join(' ')}`, async (t) => {
       const script = `${NAMING_SCRIPT}sh -c 'echo $RELEASE_DISTRIBUTION $RELEASE_NODE $ERL_AFLAGS'`
       for (const programs of Object.values(SYSTEMS)) {
         assert.deepEqual(await run(t, script, { ...DROPLET, env }, programs), { stdout: `${expected}\n`, stderr: '' })
+      }
+    })
+  }
+
+  for (const [variable, warning] of [
+    [
+      'node_basename=shop-41',
+      /^rollcall: node_basename is shop-41, .* shop@10\.114\.0\.2\. .* node_address=10\.114\.0\.2\.\n$/,
+    ],
+    ['node_address=10.19.0.5', /^rollcall: node_address is 10\.19\.0\.5, .* shop@10\.114\.0\.2\. .*\n$/],
+  ] as const) {
+    it(`after RELEASE_NODE, with a warning that this overrides ${variable}`, async (t) => {
+      const machine = { ...DROPLET, env: ['RELEASE_NODE=shop@10.114.0.2', variable] }
+      for (const programs of Object.values(SYSTEMS)) {
+        const { stdout, stderr } = await run(t, `${NAMING_SCRIPT}echo $RELEASE_NODE`, machine, programs)
+        assert.equal(stdout, 'shop@10.114.0.2\n')
+        assert.match(stderr, warning)
       }
     })
   }

@@ -3,6 +3,7 @@
 # See docs/guides/node-names.md in rollcall.
 #
 #   node_basename    the part before the @ (default: the name of the Mix release)
+#   node_address     the part after the @ (default: an address of this machine)
 #   node_proto_dist  the node's -proto_dist, if that is neither in the environment nor in a Mix release's vm.args
 #
 # A release runs this before every command. So it must never fail, also under `set -eu`, and must not ask DNS, whose
@@ -27,12 +28,12 @@ node_addresses() (
 # Only a start warns, so that the output of `rpc` and of probes stays clean.
 node_warn() {
   case ${RELEASE_COMMAND:-start} in
-    start* | daemon*) echo "rollcall: $1 To choose, set RELEASE_NODE=$node_basename@<address>." >&2 ;;
+    start* | daemon*) echo "rollcall: $*" >&2 ;;
   esac
 }
 
 # Prints one address. A private one comes first, and among several the one that /etc/hosts gives the hostname.
-node_address() (
+node_choose_address() (
   set +e
   all=$(node_addresses 2>/dev/null | grep -vE '^(127\.|169\.254\.|fe80:)' | awk '!seen[$0]++')
   case $node_flags in
@@ -46,28 +47,40 @@ node_address() (
   named=$(grep -sFw "$(uname -n)" /etc/hosts | awk '{ print $1 }' | grep -Fx "$candidates")
   ip=$(echo "${named:-$candidates}" | head -n1)
   others=$(echo "$candidates" | grep -vFx "$ip" | awk '{ printf "%s %s", (NR > 1 ? " or" : ", not"), $0 }')
+  advice='To choose, set the environment variable node_address.'
   if [ -z "$private" ]; then
-    node_warn "no private address found, so the node name uses $ip$others."
+    node_warn "no private address found, so the node name uses $ip$others. $advice"
   elif [ -n "$others" ]; then
-    node_warn "several private addresses found. The node name uses $ip$others."
+    node_warn "several private addresses found. The node name uses $ip$others. $advice"
   fi
   echo "$ip"
 )
 
-node_basename=${node_basename:-${RELEASE_NAME:-app}}
 node_flags=$(sed 's/#.*//' "${RELEASE_VM_ARGS:-${REL_VSN_DIR:-.}/vm.args}" 2>/dev/null) || true
 node_flags="$node_flags ${ERL_AFLAGS:-} ${ERL_FLAGS:-} ${ERL_ZFLAGS:-} ${ELIXIR_ERL_OPTIONS:-}"
 node_flags="$node_flags ${node_proto_dist:+-proto_dist $node_proto_dist}"
 
-# A host with a dot or a colon needs long names, and any other host needs short ones.
 case ${RELEASE_NODE:-} in
-  *@*[.:]*) RELEASE_DISTRIBUTION=${RELEASE_DISTRIBUTION:-name} ;;
-  *@*) RELEASE_DISTRIBUTION=${RELEASE_DISTRIBUTION:-sname} ;;
+  *@*) ;;
   *)
-    RELEASE_NODE=$node_basename@$(node_address)
-    [ "${RELEASE_DISTRIBUTION:-}" = none ] || RELEASE_DISTRIBUTION=name
+    RELEASE_NODE=${node_basename:-${RELEASE_NAME:-app}}@${node_address:-$(node_choose_address)}
+    [ "${RELEASE_DISTRIBUTION:-}" = none ] || RELEASE_DISTRIBUTION=
     ;;
 esac
+
+# A host with a dot or a colon needs long names, and any other host needs short ones.
+case $RELEASE_NODE in
+  *@*[.:]*) RELEASE_DISTRIBUTION=${RELEASE_DISTRIBUTION:-name} ;;
+  *) RELEASE_DISTRIBUTION=${RELEASE_DISTRIBUTION:-sname} ;;
+esac
+
+# Builds that lose their basenames would form one cluster, in spite of `groupBy`.
+if [ "${node_basename:-${RELEASE_NODE%@*}}" != "${RELEASE_NODE%@*}" ]; then
+  node_warn "node_basename is $node_basename, but RELEASE_NODE names this node $RELEASE_NODE." \
+    "Remove RELEASE_NODE. To keep its host, set node_address=${RELEASE_NODE#*@}."
+elif [ "${node_address:-${RELEASE_NODE#*@}}" != "${RELEASE_NODE#*@}" ]; then
+  node_warn "node_address is $node_address, but RELEASE_NODE names this node $RELEASE_NODE. Remove one of the two."
+fi
 
 # OTP ignores a -proto_dist that is given twice.
 case $node_flags in
