@@ -5,6 +5,7 @@ import { joinMessages } from '../../core/common/excerpt.ts'
 import type { Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { noticesOf, upstreamErrorOf } from '../../core/model/notice.ts'
+import { CONTAINER_ADVICE } from '../../core/model/outside-hosts.ts'
 import { plan } from '../../core/plan/plan.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import { queryTopologies } from '../shared/query-sources.ts'
@@ -12,7 +13,7 @@ import { type CheckContext, type CheckResult, failed, passed, warned, failedWith
 
 // These events have no advice of their own, and every finding of doctor needs a next step.
 const ADVICE: Partial<Record<PlanEvent['type'], string>> = {
-  members_skipped: "Correct the name at the source, or add your subnet's range or a wildcard under hosts.",
+  members_skipped: `Correct the name at the source, or add your subnet's range or a wildcard under hosts. ${CONTAINER_ADVICE}`,
 }
 
 /** Queries every source once. Returns check results instead if a source cannot be opened. */

@@ -1,4 +1,4 @@
-// Finds the nodes that a topology's `hosts` do not allow, and tells their operator what to add.
+// Finds the nodes that a topology's `hosts` do not allow, and tells their operator what to change.
 import { listNames } from '../common/excerpt.ts'
 import { type Dialable, type DialTarget, hostOutside, isHostEntry } from './allowlist.ts'
 import type { NodeName } from './node-name.ts'
@@ -11,8 +11,14 @@ export interface OutsideNode {
 
 // Reserved for private networks by RFC 6762, ICANN and RFC 8375.
 const PRIVATE_SUFFIX = /\.(local|internal|home\.arpa)$/i
+// The host name of a Docker or Podman container is its id. A Deployment's pod ends in two ids without vowels.
+const CONTAINER_HOST = /^[\da-f]{12}$|-[b-df-hj-np-tv-xz24-9]{6,10}-[b-df-hj-np-tv-xz24-9]{5}$/
 // One address does not tell the size of its subnet, so no range is computed.
 const GENERAL_ADVICE = "add your subnet's range under hosts, or for a host name, a wildcard in a domain of your own."
+
+/** The advice for a host that {@link isContainerHost} accepts. */
+export const CONTAINER_ADVICE =
+  'A node that is named after its container gets a new host at each deploy. Name it after its address, with the naming script: docs/guides/node-names.md.'
 
 /** Those of the nodes that `hosts` does not allow. */
 export function findOutside(nodes: readonly DialTarget[], hosts: Dialable['hosts']): OutsideNode[] {
@@ -27,7 +33,9 @@ export function describeOutsideHosts(all: readonly OutsideNode[]): string {
   const [first, ...others] = all
   const names = listNames(all.map(({ node }) => node))
   const fact = `${names} ${others.length === 0 ? 'is' : 'are'} outside the topology's hosts, and will not be dialled.`
-  if (first === undefined || !isPlainHost(first.host)) return fact
+  if (first === undefined) return fact
+  if (isContainerHost(first.host)) return `${fact} ${CONTAINER_ADVICE}`
+  if (!isPlainHost(first.host)) return fact
   const condition = others.length === 0 ? 'If it is your node' : 'If they are your nodes'
   const entry = hostsEntryFor(first.host)
   const advice = entry === undefined ? GENERAL_ADVICE : `add this line under hosts: - "${entry}"`
@@ -36,13 +44,18 @@ export function describeOutsideHosts(all: readonly OutsideNode[]): string {
 
 /**
  * The entry for `hosts` that allows a host. A name without a dot, such as a Compose service, is its own entry. Any
- * other name gets a wildcard, because the next deploy may rename it. Undefined for an address, and unless the domain is
- * private: under a public one, such as a cloud provider's, a wildcard would allow strangers.
+ * other name gets a wildcard, because the next deploy may rename it. Undefined for an address or a container's name,
+ * and unless the domain is private: under a public one, such as a cloud provider's, a wildcard would allow strangers.
  */
 export function hostsEntryFor(host: string): string | undefined {
-  if (!isPlainHost(host)) return undefined
+  if (!isPlainHost(host) || isContainerHost(host)) return undefined
   if (!/[.:]/.test(host)) return host
   return PRIVATE_SUFFIX.test(host) ? `*${host.slice(host.indexOf('.'))}` : undefined
+}
+
+/** Whether a host is the generated name of a container or pod, which its successor will not have. */
+export function isContainerHost(host: string): boolean {
+  return CONTAINER_HOST.test(host)
 }
 
 /** Whether a host can be the subject of advice. Whoever registers a node chooses it, so it must not be a pattern. */

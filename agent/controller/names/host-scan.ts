@@ -15,6 +15,7 @@ import {
   parseIpv4,
   parseIpv6,
 } from '../../../core/model/node-name.ts'
+import { CONTAINER_ADVICE, isContainerHost } from '../../../core/model/outside-hosts.ts'
 import { markRegistered } from '../../../beam/dial.ts'
 import { registeredNames } from '../../../beam/epmd/client.ts'
 import { type Introduction, isVisible } from '../../../beam/handshake-message.ts'
@@ -236,5 +237,6 @@ function whyUnusable(name: string, host: string, dialable: Dialable): string | u
   if (isElsewhere)
     return `${about}, so the others would dial ${named}. Name it after the listed address.${balancerHint(host, named)}`
   if (whyNotDialable({ node: name }, dialable) === undefined) return undefined
-  return `${about}, and ${named} is outside the topology's hosts. Add it to hosts.`
+  const advice = isContainerHost(named) ? CONTAINER_ADVICE : 'Add it to hosts.'
+  return `${about}, and ${named} is outside the topology's hosts. ${advice}`
 }

@@ -126,6 +126,16 @@ describe('a node that registers outside the private ranges', () => {
     assert.equal(hostOutside({ node: 'c@web-1' }, ['web-1']), undefined)
   })
 
+  it('is advised the naming script, and no entry, if it is named after its container or pod', async () => {
+    for (const node of ['c@3f2a9c1b7d4e', 'c@f32a9c1b7d4e', 'c@shop-7d9f8b6c5-x2x9k']) {
+      const { plan, healthWith } = openFunction()
+      const { message } = await healthWith({ [node]: [0, 0] })
+      assert.match(message, /is outside .* naming script: docs\/guides\/node-names\.md/)
+      assert.doesNotMatch(message, /under hosts/)
+      assert.doesNotMatch(await plan(node), /^wildcard/m)
+    }
+  })
+
   it('gets no advice if its own name has a range or a wildcard', async () => {
     for (const node of ['c@0.0.0.0/0', 'c@*.com', 'c@a.*.internal']) {
       const { plan, healthWith } = openFunction()
