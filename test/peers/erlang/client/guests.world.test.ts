@@ -8,16 +8,19 @@ import { filterPackets, labSuite, logOf, openLab, PATIENT, untilStatus } from '.
 import { lossesOf } from './erlang-client.ts'
 
 const [GUEST, NEW] = [3, 4]
+const NO_TICKS = ['-kernel', 'net_ticktime', '3600']
 
 interface GuestOptions {
   readonly basename?: string
   readonly flags?: readonly string[]
+  /** The flags of all nodes. */
+  readonly allFlags?: readonly string[]
 }
 
 for (const otp of joinReleases) {
   /** Connects a guest to two members, and boots a new node. No source lists that either, so it makes the check. */
-  async function setUp(t: TestContext, { basename = 'shell', flags = [] }: GuestOptions = {}) {
-    const lab = await openLab(t, otp, { listed: [1, 2] })
+  async function setUp(t: TestContext, { basename = 'shell', flags = [], allFlags }: GuestOptions = {}) {
+    const lab = await openLab(t, otp, { listed: [1, 2], flags: allFlags })
     const members = await lab.cluster([1, 2])
     const guest = await lab.boot(GUEST, { name: `${basename}@${lab.host(GUEST).address}`, client: 'none', flags })
     for (const { node } of members) await guest.evaluate(`true = net_kernel:connect_node('${node}')`)
@@ -69,6 +72,20 @@ for (const otp of joinReleases) {
       await untilFullMesh([...members, oldBuild, added])
       assert.equal(await lossesOf([...members, oldBuild, added]), 0)
     })
+
+    for (const [title, basename, isReady] of [
+      ['makes the new node ready without a guest', 'shell', 'true'],
+      ['leaves the new node unready without a node of its basename', 'app', 'false'],
+    ]) {
+      it(`${title}, while a dead member holds up global`, async (t) => {
+        const { lab, added } = await setUp(t, { basename, allFlags: NO_TICKS })
+        lab.split([2], [1, GUEST, NEW])
+        lab.split([GUEST], [NEW])
+        await lab.start(added, 'join_check => false')
+        await untilStatus(added, 'troubles', /global:sync waits/)
+        await untilStatus(added, 'ready', isReady)
+      })
+    }
 
     const holds = {
       'the new node cannot reach a member either': ({ lab }) => lab.split([NEW], [2]),
