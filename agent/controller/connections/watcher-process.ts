@@ -51,7 +51,8 @@ export interface WatcherListeners {
 const SILENCE = { waits: 2, eachMs: 5_000 }
 
 // Runs in the target, or in one of its peers. There it makes sure that the connection is to the right incarnation, and opens none.
-// global:sync/0 would also wait for a visible node without `global`, such as a JavaScript node. With `connect_all false`, neither function returns.
+// global:sync/0 would also wait for a visible node without `global`, such as a JavaScript node. If either end has `connect_all false`, no sync
+// returns, so the target asks its peers while `global` is syncing.
 // A sync also returns when a peer disconnects, so it is repeated if a connection has ended. Their ids need OTP 25.1.
 const SYNC_GLOBAL = `fun(Target, Creation, Members, Required) ->
     Call = fun(Module, Name, Arguments, Timeout) ->
@@ -66,10 +67,15 @@ const SYNC_GLOBAL = `fun(Target, Creation, Members, Required) ->
     end,
     HasGlobal = Call(application, get_env, [kernel, connect_all, true], infinity),
     SyncOnce = ${SYNC_FUN},
+    WithGlobal = fun(Nodes) ->
+      Replies = Call(erpc, multicall, [Nodes, application, get_env, [kernel, connect_all, true]], infinity),
+      Skipped = [{ok, false}, {error, {erpc, noconnection}}],
+      [Node || {Node, Reply} <- lists:zip(Nodes, Replies), not lists:member(Reply, Skipped)]
+    end,
     Sync = fun Sync(Before) ->
       Wanted = [Connection || {Node, _} = Connection <- Before, lists:member(Node, Members)],
       Names = [Node || {Node, _} <- Wanted],
-      HasGlobal andalso SyncOnce(Target, Names),
+      HasGlobal andalso SyncOnce(Target, WithGlobal(Names)),
       After = Connections(),
       case Wanted -- After of [] -> Names; _ -> Sync(After) end
     end,

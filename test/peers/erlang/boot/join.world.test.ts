@@ -100,6 +100,15 @@ for (const otp of joinReleases) {
       const first = await lab.boot(1, { flags })
       assert.deepEqual((await lab.boot(2, { flags })).atStart, joined([first]))
     })
+
+    test('beside one member with connect_all false, which global never syncs with', async (t) => {
+      const lab = await openBootLab(t, { otp })
+      await lab.control()
+      const first = await lab.boot(1)
+      assert.equal(await first.evaluate(BECOME_LEADER), 'yes')
+      const apart = await lab.boot(2, { flags: ['-connect_all', 'false'] })
+      assert.deepEqual((await lab.boot(3)).atStart, joined([first, apart], ['leader']))
+    })
   })
 }
 
