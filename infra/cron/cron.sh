@@ -79,7 +79,10 @@ if grep '^source [^ ]* failed' plan.txt; then
   exit 1
 fi
 
-if grep -q '^outside ' plan.txt; then
+if grep -qx container plan.txt; then
+  echo "$SELF is outside the topology's hosts, and is named after its container. Use the naming script: docs/guides/node-names.md."
+  if grep -qx peers plan.txt; then exit 1; fi
+elif grep -q '^outside ' plan.txt; then
   advice=$(sed -n 's/^wildcard \(.*\)/this line under hosts: - "\1"/p' plan.txt)
   general="your subnet's range under hosts, or for a host name, a wildcard in a domain of your own."
   echo "$SELF is outside the topology's hosts. In the function's config, add ${advice:-$general}"

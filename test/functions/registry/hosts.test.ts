@@ -132,7 +132,7 @@ describe('a node that registers outside the private ranges', () => {
       const { message } = await healthWith({ [node]: [0, 0] })
       assert.match(message, /is outside .* naming script: docs\/guides\/node-names\.md/)
       assert.doesNotMatch(message, /under hosts/)
-      assert.doesNotMatch(await plan(node), /^wildcard/m)
+      assert.match(await plan(node), /^outside\ncontainer\n(?!wildcard)/m)
     }
   })
 

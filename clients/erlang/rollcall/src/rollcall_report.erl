@@ -214,6 +214,9 @@ check_host(#{outside := _} = Plan, Report) ->
 check_host(_, Report) ->
     succeeded({outside, node()}, Report).
 
+hosts_advice(#{container := true}) ->
+    " A node that is named after its container gets a new host at each deploy. Name it after its address, with the "
+    "naming script: docs/guides/node-names.md.";
 hosts_advice(#{wildcard := Pattern}) ->
     [" In the function's config, add this line under hosts: - \"", Pattern, $"];
 %% The function names the host only if an entry could allow it.

@@ -30,6 +30,14 @@ describe('a node outside hosts', labSuite(defaultRelease), () => {
     await untilSays(lab.health, /All 2 members are connected to each other\.\n/)
   })
 
+  it('with the client is advised the naming script if it is named after its container', async (t) => {
+    const lab = await openNameLab(t, 'client', 4)
+    await lab.startCentral(REGISTRY, { hosts: PRIVATE_HOSTS })
+    const node = await lab.startNode(1, { name: 'app@3f2a9c1b7d4e', registers: true })
+    await untilSays(node.log, /app@3f2a9c1b7d4e, is outside the topology's hosts.* naming script/)
+    assert.doesNotMatch(node.log(), /under hosts/)
+  })
+
   it('with a sidecar is not ready alone, and connects to a node inside hosts', async (t) => {
     const lab = await openNameLab(t, 'sidecars', 4)
     await lab.startCentral(REGISTRY, { hosts: PRIVATE_HOSTS })
