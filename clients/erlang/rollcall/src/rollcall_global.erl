@@ -4,13 +4,13 @@
 %% `global:sync/0' would not say which peer it waits for, and would wait forever for a node that has no `global'.
 -module(rollcall_global).
 
--export([takes_part/2, find_unsynced/0, release_stale_lock/1]).
+-export([takes_part/2, find_unsynced/0, release_stale_lock/1, abandoned_grants/0]).
 -include_lib("kernel/include/logger.hrl").
 
 %% How long a running node may take to respond over an existing connection.
 -define(RESPONSE, 2000).
-%% A sync holds the lock for a few round trips.
--define(STALE, 2000).
+%% An owner that releases the lock in order needs a few round trips.
+-define(CONFIRM, 2000).
 
 %% Whether a node responds, and its `global' syncs with its peers. A JavaScript node's does not.
 -spec takes_part(rollcall_group:group(), node()) -> boolean().
@@ -52,23 +52,46 @@ has_silent_peer(Node) ->
 release_stale_lock(Peer) ->
     %% This call changes nothing, and returns once `global' has handled the last requests of that connection.
     global:del_lock({?MODULE, self()}, [node()]),
-    release(Peer, owners_on(Peer)).
+    release(Peer, grants_to(Peer), []).
 
-release(_, []) ->
+%% A grant is stale if it is abandoned in two checks in a row.
+release(_, [], _) ->
     ok;
-release(Peer, Before) ->
-    timer:sleep(?STALE),
-    Owners = [Owner || Owner <- owners_on(Peer), lists:member(Owner, Before)],
-    case Owners =/= [] andalso lists:member(Peer, nodes()) of
-        true ->
+release(Peer, Grants, Suspects) ->
+    Abandoned = [Grant || Grant <- abandoned_grants(), lists:member(Grant, Grants)],
+    case [Grant || Grant <- Abandoned, lists:member(Grant, Suspects)] of
+        [] ->
+            timer:sleep(?CONFIRM),
+            release(Peer, [Grant || Grant <- grants_to(Peer), lists:member(Grant, Grants)], Abandoned);
+        _ ->
             ?LOG_WARNING("rollcall: global holds a stale lock for ~ts, so this node disconnects and rejoins", [Peer]),
             global:disconnect(),
-            ok;
-        false ->
-            release(Peer, Owners)
+            ok
     end.
 
-%% The monitor differs each time that a process takes the lock.
-owners_on(Peer) ->
-    Locks = ets:lookup(global_locks, global),
-    [{Pid, Monitor} || {_, _, Owners} <- Locks, {Pid, Monitor} <- Owners, node(Pid) =:= Peer].
+%% Returns the grants of this node's lock whose owners have given up. Sidecars have the same rule, in stale-lock.ts.
+%%
+%% A grant's age proves nothing, because a silent node holds up a rightful owner for as long as `net_ticktime'. Such an
+%% owner runs, waits for the `global' of some node, or also holds the lock of its own node.
+-spec abandoned_grants() -> [{Owner :: pid(), Monitor :: reference()}].
+abandoned_grants() ->
+    Grants = grants_in(ets:lookup(global_locks, global)),
+    [Grant || {Owner, _} = Grant <- Grants, node(Owner) =/= node(), has_given_up(Owner)].
+
+has_given_up(Owner) ->
+    Call = fun(Function) -> rollcall_group:call(rollcall_group:own(), node(Owner), Function, ?RESPONSE) end,
+    Process = Call({erlang, process_info, [Owner, [status, monitors]]}),
+    case {Process, Call({ets, lookup, [global_locks, global]})} of
+        {{ok, [{status, waiting}, {monitors, Monitors}]}, {ok, Locks}} ->
+            Awaited = [Node || {process, {global_name_server, Node}} <- Monitors],
+            Awaited =:= [] andalso not lists:keymember(Owner, 1, grants_in(Locks));
+        _ ->
+            false
+    end.
+
+grants_to(Peer) ->
+    [Grant || {Owner, _} = Grant <- grants_in(ets:lookup(global_locks, global)), node(Owner) =:= Peer].
+
+%% The monitor in a grant differs each time that a process takes the lock.
+grants_in(Locks) ->
+    [Grant || {_, _, Grants} <- Locks, Grant <- Grants].
