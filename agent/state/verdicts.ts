@@ -1,8 +1,9 @@
 // What the commands and routes conclude from a snapshot. They differ on purpose:
 //
 // - /readyz is `ready` (ready.ts). It does not need all members, because one bad pod must not make the others unready.
-// - `status` and the page's headline are `healthOf`: ready, formed at least once, and not cut off from most of the
-//   cluster. At a controller, also no node was running and outside when it was last seen.
+// - `status` and the page's headline are `healthOf`: ready, formed at least once, not cut off from most of the
+//   cluster, and no `global:sync` is overdue. At a controller, also no node was running and outside when it was last
+//   seen.
 // - `once` is `whyRoundFailed`: ready and, at a controller, every running node is connected. A stopped node is no failure there.
 import { joinMessages } from '../../core/common/excerpt.ts'
 import { needsOperator } from '../../core/model/dial-errors.ts'
@@ -15,9 +16,12 @@ import { type Condition, describeCause, isNot, TRUE } from './ready.ts'
 import { rosterOf } from './peers.ts'
 import { isAbsent } from './reach.ts'
 
+// A warning beside the verdict names the nodes, and says what to do.
+const NOT_SYNCED = isNot('not_joined', 'A global:sync hangs, so global names may be missing or duplicated.')
+
 /** Whether nothing needs an operator: the verdict of `status` and of the page. */
 export function healthOf(snapshot: Snapshot): Condition {
-  const { role, ready, error, outsiders, formed, firstIn, sightings } = snapshot
+  const { role, ready, error, outsiders, formed, firstIn, sightings, unsynced } = snapshot
   if (ready.status !== 'true') return ready
   if (error !== undefined)
     return { status: 'unknown', code: error.code, message: `The plan is out of date: ${error.message}` }
@@ -26,6 +30,7 @@ export function healthOf(snapshot: Snapshot): Condition {
     ...Array.from(firstIn, (topology) => formed.get(topology) ?? TRUE),
     ...(role.answersForAll ? [judgeRefusals(refusing), ...Array.from(sightings.values(), judgeEarlierRefusals)] : []),
     ...Array.from(sightings, ([topology, seen]) => judgeMajority(topology, seen, snapshot)),
+    unsynced.length === 0 ? TRUE : NOT_SYNCED,
   ]
   return conditions.find(({ status }) => status !== 'true') ?? TRUE
 }

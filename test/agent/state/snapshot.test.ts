@@ -170,6 +170,11 @@ for (const role of [NODE_ROLE, CLUSTER_ROLE]) {
     )
   })
 
+  test(`a ${role.kind} stays ready while a global:sync is overdue, but is not healthy`, () => {
+    const snapshot = snapshotOf({ ...healthy, unsynced: [A] })
+    assert.deepEqual([snapshot.ready.status, healthOf(snapshot).code], ['true', 'not_joined'])
+  })
+
   test(`a ${role.kind} without a plan is not ready`, () => {
     assert.equal(snapshotOf({ ...healthy, plan: undefined, links: undefined }).ready.status, 'unknown')
   })
