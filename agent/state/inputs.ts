@@ -157,8 +157,10 @@ export interface ConnectionReport extends UnexpectedNodes {
   readonly ended: ReadonlySet<NodeName>
   /** At a controller: the nodes that an operator has removed. The plan forgets them unless they are listed. */
   readonly departed?: readonly NodeName[]
-  /** The connected nodes that have not joined, because their `global:sync` hangs. */
+  /** While a `global:sync` hangs: the nodes that are taken to be the cause. */
   readonly unsynced?: readonly NodeName[]
+  /** At a sidecar whose sync hangs although no peer is silent: the peers that its node has not synced with. */
+  readonly unsyncedWith?: readonly NodeName[]
   /** The nodes that have lost their connection since the last report. They may have a new one already. */
   readonly drops?: ReadonlyMap<NodeName, Drop> | undefined
 }
@@ -173,6 +175,8 @@ export interface PlannedMembers {
   readonly addresses: ReadonlyMap<NodeName, Readonly<HostPort>>
   /** `pending`: the first lookup of a source has not ended. `failed`: a source has never responded. */
   readonly sources: 'pending' | 'failed' | 'answered'
+  /** While the agent is paused, a driver closes no connection on its own initiative. */
+  readonly isPaused?: boolean
 }
 
 /** Nodes that an operator should know about, sorted by name. */

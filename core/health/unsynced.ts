@@ -17,9 +17,11 @@ export function describeUnsynced(nodes: readonly string[]): string {
 /**
  * Chooses the nodes to restart, given the peers that each node has not synced with. A restart of either node of a pair
  * ends its fault, and one broken node is in a pair with every other. So of each pair, the one in more pairs is chosen.
+ * The order of `waiting` does not matter, so that two sidecars choose the same node.
  */
 export function findStuck(waiting: ReadonlyMap<NodeName, readonly NodeName[]>): NodeName[] {
-  const pairs = [...waiting].flatMap(([node, peers]) => peers.map((peer) => [node, peer] as const))
+  const nodes = [...waiting.keys()].sort()
+  const pairs = nodes.flatMap((node) => waiting.get(node)?.map((peer) => [node, peer] as const) ?? [])
   const mentions = Map.groupBy(pairs.flat(), (node) => node)
   const countOf = (node: NodeName) => mentions.get(node)?.length ?? 0
   const chosen = new Set<NodeName>()
@@ -31,6 +33,6 @@ export function findStuck(waiting: ReadonlyMap<NodeName, readonly NodeName[]>): 
 
 /** The warning for those nodes. */
 export function describeStuck(nodes: readonly NodeName[]): string {
-  const fact = 'global has not synced since a lost peer returned, so global names may be missing or duplicated.'
+  const fact = 'global has not synced although all nodes respond, so global names may be missing or duplicated.'
   return `Restart ${listNames(nodes)}: ${fact}`
 }

@@ -77,7 +77,15 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDriv
   let checked: Connection | undefined
   let disconnectErrorCode: string | undefined
   let known: ReadonlySet<NodeName> = new Set()
-  const syncCheck = createSyncCheck({ members: () => known, clock, log, signal: closing.signal })
+  /** False before the first plan, so a command that only lists the connections changes none. */
+  let mayRepair = false
+  const syncCheck = createSyncCheck({
+    members: () => known,
+    mayRepair: () => mayRepair,
+    clock,
+    log,
+    signal: closing.signal,
+  })
   const sidecar = createSidecarConnection({
     self,
     log,
@@ -182,11 +190,13 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDriv
 
   async function report(): Promise<ConnectionReport> {
     const connected = await list()
+    const hang = syncCheck.hang()
     return {
       ...NO_CLUSTER_FINDINGS,
       connected,
       drops: usesBeamLinks ? sidecar.drops.take(connected) : undefined,
-      unsynced: usesBeamLinks ? syncCheck.unsynced() : [],
+      unsynced: hang?.stuck ?? [],
+      unsyncedWith: hang?.unsyncedWith ?? [],
       incarnation: sidecar.creation(),
       leaveNotices: leaveNotices.ages(),
     }
@@ -280,6 +290,7 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDriv
     changes: sidecar.changes,
     track(members) {
       known = members.known
+      mayRepair = !members.isPaused
       leaveNotices.check(members)
     },
     pairs: probesPairs ? createPairProbe(config, { self, identity, epmdPort, sidecar, requireOpen }) : undefined,

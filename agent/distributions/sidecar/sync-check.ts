@@ -1,5 +1,6 @@
 // Checks that a node's `global:sync` ends: once for each start, and after a peer has returned. It can hang although all
 // connections are up, as after a quick restart (erlang/otp#9112), and the node then lacks the cluster's global names.
+// While a check runs, it also releases a stale lock, which is the one cause that a disconnect is known to end.
 import type { Connection } from '../../../beam/connection.ts'
 import { atom } from '../../../beam/etf/term.ts'
 import { evaluate } from '../../../beam/rpc.ts'
@@ -9,6 +10,8 @@ import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { SYNC_FUN } from '../erlang/global-sync.ts'
+import { EXPLAIN_EVERY_MS, explainHangingSync, type HangingSync } from '../erlang/hanging-sync.ts'
+import { releaseStaleLocks } from './stale-lock.ts'
 
 /** The check of one sidecar. */
 export interface SyncCheck {
@@ -16,12 +19,20 @@ export interface SyncCheck {
   start(connection: Connection): void
   /** Call it when a peer is connected. If it was connected before, another check is due. */
   noteUp(peer: NodeName): void
-  /** The node, while its sync hangs. */
-  readonly unsynced: () => NodeName[]
+  /** Undefined unless the sync is overdue. */
+  hang(): HangingSync | undefined
+}
+
+/** One check, from its delay to the end of its sync. */
+interface Run {
+  readonly connection: Connection
+  readonly ended: AbortSignal
+  hang?: HangingSync
 }
 
 interface SyncCheckOptions {
   readonly members: () => ReadonlySet<NodeName>
+  readonly mayRepair: () => boolean
   readonly clock: Clock
   readonly log: Log
   readonly signal: AbortSignal
@@ -43,46 +54,48 @@ export const SYNC = `
   WithGlobal =:= [] orelse Sync(node(), WithGlobal)`
 
 /** Creates the check. It ends with `signal`. */
-export function createSyncCheck({ members, clock, log, signal }: SyncCheckOptions): SyncCheck {
-  let checked: Connection | undefined
+export function createSyncCheck({ members, mayRepair, clock, log, signal }: SyncCheckOptions): SyncCheck {
+  let latest: Run | undefined
   let hasPeerReturned = false
   let seen = new Set<NodeName>()
-  const running = new Set<Connection>()
-  const overdue = new Set<Connection>()
 
-  async function warnUnless(ended: AbortSignal, connection: Connection): Promise<void> {
+  async function reportWhileOverdue(run: Run): Promise<void> {
+    const { connection, ended } = run
+    let warning: string | undefined
     await clock.sleep(SYNC_OVERDUE_MS, ended)
-    if (ended.aborted) return
-    overdue.add(connection)
-    log.warn({ node: connection.peer, code: 'not_joined' }, describeUnsynced([connection.peer]))
+    while (!ended.aborted) {
+      run.hang = await explainHangingSync(connection, ended)
+      if (ended.aborted) return
+      const message = describeUnsynced(run.hang.stuck)
+      if (message !== warning) log.warn({ node: connection.peer, code: 'not_joined' }, message)
+      warning = message
+      await clock.sleep(EXPLAIN_EVERY_MS, ended)
+    }
   }
 
-  async function check(connection: Connection): Promise<void> {
+  async function check(run: Run): Promise<void> {
     await clock.sleep(DELAY_MS, signal)
     if (signal.aborted) return
     hasPeerReturned = false
-    const ended = new AbortController()
-    void warnUnless(ended.signal, connection)
+    void reportWhileOverdue(run)
     try {
-      await evaluate(connection, SYNC, { Members: Array.from(members(), atom) }, { timeoutMs: Infinity, signal })
+      await evaluate(run.connection, SYNC, { Members: Array.from(members(), atom) }, { timeoutMs: Infinity, signal })
     } catch (error) {
       // The next list reports a node that is down, and its next connection is checked again.
       const { code, message } = describeError(error)
       log.debug({ code }, `cannot check global:sync: ${message}`)
-    } finally {
-      ended.abort()
-      overdue.delete(connection)
     }
   }
 
   return {
-    unsynced: () => Array.from(overdue, ({ peer }) => peer),
+    hang: () => (latest?.ended.aborted ? undefined : latest?.hang),
 
     start(connection) {
-      if (running.has(connection) || (connection === checked && !hasPeerReturned)) return
-      checked = connection
-      running.add(connection)
-      void check(connection).finally(() => running.delete(connection))
+      if (latest?.connection === connection && !(latest.ended.aborted && hasPeerReturned)) return
+      const ending = new AbortController()
+      latest = { connection, ended: ending.signal }
+      void check(latest).finally(() => ending.abort())
+      void releaseStaleLocks(connection, { mayRepair, clock, log, signal: ending.signal })
     },
 
     noteUp(peer) {

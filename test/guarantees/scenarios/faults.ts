@@ -145,8 +145,8 @@ export const FAULTS: readonly Scenario[] = [
       await expect.rounds()
       await provokeStaleLock(cluster.node(1), cluster.node(2))
       await expect.mesh()
-      // An agent only reports the lock.
-      if (name.startsWith('function')) await expect.synced()
+      // A controller only reports the lock, and a cron job ends too soon.
+      if (name.startsWith('function') || name === 'sidecars') await expect.synced()
     },
   },
   {
