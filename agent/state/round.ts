@@ -144,9 +144,10 @@ function planInput(
 }
 
 /** What a driver needs to know about the nodes of a plan. */
-function plannedMembers({ observations }: AgentState, plan: Plan): PlannedMembers {
+function plannedMembers({ observations, isPaused }: AgentState, plan: Plan): PlannedMembers {
   const { state } = plan
-  const members = { known: new Set(membersOf(state)), listed: listedNodes(state), addresses: addressesIn(state) }
+  const known = new Set(membersOf(state))
+  const members = { known, listed: listedNodes(state), addresses: addressesIn(state), isPaused }
   if (observations.pending.length > 0) return { ...members, sources: 'pending' }
   const hasFailed = reportsOf(plan).some(({ outcome, staleSince }) => outcome === 'failed' && staleSince === undefined)
   return { ...members, sources: hasFailed ? 'failed' : 'answered' }

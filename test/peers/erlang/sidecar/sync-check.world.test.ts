@@ -57,6 +57,19 @@ describe('sidecars whose global:sync hangs', { skip, concurrency: true }, () => 
     )
   })
 
+  test('leave a stale lock alone while they are paused', async (t) => {
+    const { mesh, nodes, sidecars } = await startCluster(t)
+    const [, sidecar] = sidecars
+    assert.equal((await sidecar.run('pause')).code, 0)
+    await provokeStaleLock(nodes[1], nodes[0])
+    await untilNamed(sidecar, nodes[1].node)
+    assert.deepEqual(repairsOf(sidecar), [])
+
+    await sidecar.run('resume')
+    await mesh.untilFullMesh(nodes)
+    await untilFine(sidecar)
+  })
+
   test('all name the stuck node and fail their status, and ignore a peer with connect_all false', async (t) => {
     const { mesh, nodes, names, sidecars } = await startCluster(t)
     const stuck = nodes[1]
