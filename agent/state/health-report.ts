@@ -42,6 +42,7 @@ export function healthReportOf(topology: string, { snapshot, state, config }: Re
       isOut ? apartFrom(peer, state) : missingPeer(peer, seen.get(peer.node), state.dials.failures.get(peer.node)),
     )
     .sort((a, b) => Number(!a.unexpected) - Number(!b.unexpected) || (a.node < b.node ? -1 : 1))
+  const { unsyncedWith = [] } = state.connections.report ?? {}
   const delisted = delistedPeers(known, ownEntry(plan.state.topologies, topology))
   return {
     ...countsOf(connected),
@@ -51,6 +52,7 @@ export function healthReportOf(topology: string, { snapshot, state, config }: Re
     missing: missing.slice(0, MAX_MISSING),
     ...(isPartial && { partial: true }),
     ...(snapshot.unsynced.length > 0 && { unsynced: true }),
+    ...(unsyncedWith.length > 0 && { unsyncedWith: unsyncedWith.slice(0, MAX_MISSING) }),
   }
 }
 

@@ -59,7 +59,7 @@ export interface HealthReport {
   readonly partial?: boolean | undefined
   /** The node's `global:sync` hangs. */
   readonly unsynced?: boolean | undefined
-  /** Up to 10 peers that `global` has not synced with since a lost peer returned. The node had joined before. */
+  /** Up to 10 peers that `global` has not synced with, although no node is silent. */
   readonly unsyncedWith?: readonly NodeName[] | undefined
   /** Up to 10 nodes that this sync waits for. They respond neither to the node nor to one of its peers. */
   readonly silent?: readonly NodeName[] | undefined

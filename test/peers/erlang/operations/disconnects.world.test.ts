@@ -115,14 +115,16 @@ test('a sidecar warns while global:sync hangs, and its function names the node',
   const topologies = { web: { sources: [{ static: { nodes: names } }] } }
   const { url, close } = await serve({ config: parseConfig({ topologies, log: { level: 'silent' } }), port: 0 })
   t.after(close)
-  const statusOfNode = async () => (await (await fetch(`${url}/v1/topologies/web/health`)).json()).members[1].status
+  const health = async () => await (await fetch(`${url}/v1/topologies/web/health`)).json()
+  const statusOfNode = async () => (await health()).members[1].status
   await nodes[0].evaluate(HOLD_LOCK)
   const sidecar = await mesh.control({ ...sidecarOf(nodes[1]), topology: { sources: [{ function: { url } }] } })
 
   await sidecar.emits(undefined, ({ code }) => code === 'not_joined')
   assert.equal(await nodes[1].evaluate(`{length(nodes()), length(${SYNCERS})}`), '{1,1}')
   await until('the health to name the node', async () => (await statusOfNode()) === 'degraded')
-  assert.match((await sidecar.run('status')).stdout, /global:sync has not ended: n2@/)
+  assert.match((await sidecar.run('status')).stdout, /global:sync has not ended: n1@/)
+  assert.match((await health()).message, /^Restart n2@/)
 
   await nodes[0].evaluate('exit(whereis(lock_holder), kill)')
   await until('the health to recover', async () => (await statusOfNode()) === 'connected')
