@@ -229,7 +229,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
           ...unlistedPeers(views.values(), (node) => records.has(node)),
           ...(bootCalls?.unlisted() ?? []),
         ].sort(),
-        unsynced: namesWhere(({ sync }) => sync?.isOverdue).sort(),
+        unsynced: [...new Set(all.flatMap(({ sync }) => sync?.stuck ?? []))].sort(),
         hidden: namesWhere(({ node }) => views.get(node)?.isHidden).sort(),
       }
     },

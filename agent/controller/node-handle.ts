@@ -71,6 +71,8 @@ export interface NodeHandle extends JoinView {
    * the caller also gets `rollcall_joined`.
    */
   syncGlobal(sync: GlobalSync, signal: AbortSignal): Promise<ReadonlySet<NodeName>>
+  /** Finds the nodes that keep this one's sync from ending. Never rejects. */
+  findStuck(signal: AbortSignal): Promise<readonly NodeName[]>
   /** Sets the persistent term `rollcall_joined` in the node. Resolves when the node has acknowledged that. */
   markJoined(): Promise<void>
   /** Sets the persistent term `rollcall_joined_at_boot`, without waiting. */

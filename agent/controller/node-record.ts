@@ -73,7 +73,8 @@ export interface PartitionSide {
 /** A `global:sync` in progress. */
 interface SyncProgress {
   readonly members: readonly NodeRecord[]
-  readonly isOverdue: boolean
+  /** Once it is overdue: the nodes that are taken to be the cause. */
+  readonly stuck?: readonly NodeName[]
   readonly cancel: () => void
 }
 

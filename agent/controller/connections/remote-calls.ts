@@ -7,6 +7,7 @@ import { callServer } from '../../../beam/gen.ts'
 import { call, showTerm } from '../../../beam/rpc.ts'
 import { adoptTickTime } from '../../../beam/tick-time.ts'
 import type { Clock } from '../../../runtime/clock.ts'
+import { explainHangingSync } from '../../distributions/erlang/hanging-sync.ts'
 import { leaveMesh, refuseIfHasAgent, refuseIfStopping } from '../../distributions/erlang/leave-mesh.ts'
 import { askForLinks, namesOf } from '../../distributions/erlang/peer-links.ts'
 import { failedStepOf, rulesOf, termOfRules } from '../../distributions/erlang/preflight.ts'
@@ -119,6 +120,7 @@ export async function watchNode(connection: Connection, options: WatchOptions): 
       if (Array.isArray(result)) return new Set(namesOf(result))
       throw new RollcallError('rpc_failed', `global:sync on ${caller.name} failed with ${showTerm(result)}.`)
     },
+    findStuck: async (callSignal) => (await explainHangingSync(connection, callSignal)).stuck,
     markJoined: async () => void (await ask(atom('joined'), RESPONSE_TIMEOUT_MS)),
     noteBootJoin: () => watcher.send(atom('joined_at_boot')),
     sendHeartbeat: () => watcher.send(atom('heartbeat')),

@@ -15,6 +15,7 @@ import { describeUnsynced, SYNC_OVERDUE_MS } from '../../../core/health/unsynced
 import type { NodeName } from '../../../core/model/node-name.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { withTimeout } from '../../../runtime/with-timeout.ts'
+import { EXPLAIN_EVERY_MS } from '../../distributions/erlang/hanging-sync.ts'
 import { connectedPeers, expectedPeers, hasRunningPeer, isJoined } from '../cluster-facts.ts'
 import { handleOf, hasGlobal, type NodeRecord, reachOfRecord } from '../node-record.ts'
 import { type NodeHandle, notResponding } from '../node-handle.ts'
@@ -74,12 +75,21 @@ export function createJoinedMarks(context: ClusterContext, { log, onChange }: { 
   const isDue = ({ node, joinedAt, boot }: NodeRecord) =>
     joinedAt === undefined && !boot?.isHeld && isJoined(node, facts())
 
-  function reportOverdue(record: NodeRecord): void {
+  function reportOverdue(record: NodeRecord, stuck: readonly NodeName[] = [record.node]): void {
     const { node, sync } = record
-    if (sync === undefined || sync.isOverdue) return
-    table.update(record, { sync: { ...sync, isOverdue: true } })
-    log.warn({ node, code: 'not_joined' }, describeUnsynced([node]))
+    if (sync === undefined || sync.stuck?.join() === stuck.join()) return
+    table.update(record, { sync: { ...sync, stuck } })
+    log.warn({ node, code: 'not_joined' }, describeUnsynced(stuck))
     onChange()
+  }
+
+  async function reportOverdueUnless(ended: AbortSignal, record: NodeRecord): Promise<void> {
+    await clock.sleep(SYNC_OVERDUE_MS, ended)
+    while (!ended.aborted) {
+      const stuck = await handleOf(record)?.findStuck(ended)
+      if (!ended.aborted) reportOverdue(record, stuck)
+      await clock.sleep(EXPLAIN_EVERY_MS, ended)
+    }
   }
 
   /** The peers that a node can sync with. */
@@ -102,15 +112,15 @@ export function createJoinedMarks(context: ClusterContext, { log, onChange }: { 
   async function syncGlobal(record: NodeRecord, members: readonly NodeRecord[], isMutual = false): Promise<boolean> {
     if (members.length === 0) return true
     const ended = new AbortController()
-    table.update(record, { sync: { members, isOverdue: false, cancel: () => ended.abort() } })
-    void clock.sleep(SYNC_OVERDUE_MS, ended.signal).then(() => ended.signal.aborted || reportOverdue(record))
+    table.update(record, { sync: { members, cancel: () => ended.abort() } })
+    void reportOverdueUnless(ended.signal, record)
     try {
       const isSynced = await syncWith(record, members, ended.signal)
       // A member whose hidden connection ends syncs over its next one.
       if (isMutual) await Promise.allSettled(members.map((member) => syncWith(member, [record], ended.signal)))
       return isSynced && !ended.signal.aborted
     } finally {
-      if (record.sync?.isOverdue || ended.signal.aborted) onChange()
+      if (record.sync?.stuck || ended.signal.aborted) onChange()
       ended.abort()
       table.update(record, { sync: undefined })
     }
@@ -162,12 +172,12 @@ export function createJoinedMarks(context: ClusterContext, { log, onChange }: { 
 
     /** Waits briefly for the marks in progress, and warns of each sync that has not ended by then. */
     async finish(): Promise<void> {
-      const marks = [...records.values()].flatMap(({ marking, sync }) => (sync?.isOverdue ? [] : (marking ?? [])))
+      const marks = [...records.values()].flatMap(({ marking, sync }) => (sync?.stuck ? [] : (marking ?? [])))
       if (marks.length === 0) return
       const done = new AbortController()
       void Promise.all(marks).then(() => done.abort())
       await clock.sleep(FINISH_MS, done.signal)
-      for (const record of records.values()) reportOverdue(record)
+      for (const record of records.values()) reportOverdue(record, record.sync?.stuck)
     },
   }
 }

@@ -162,6 +162,7 @@ export function connectorOf(agent: AgentView, options: WatchOptions): Connector 
         if (peers === undefined) throw new AnyCodeError('rpc_failed', 'global:sync has failed')
         return peers
       },
+      findStuck: async () => [self],
       markJoined: () => link.ask({ timeoutMs: ANSWER_MS, signal: NEVER }, (reply) => reply(mark(node))),
       noteBootJoin() {},
       // Without an event of its own: the heartbeats would be most of a run.

@@ -91,7 +91,7 @@ test('a node is not joined while its global:sync hangs, and is once that ends', 
   const { controller, member, newcomer } = await startBlockedJoin(t)
   await controller.emits(undefined, ({ code, msg }) => code === 'not_joined' && msg.includes('global:sync'))
   assert.equal(await newcomer.evaluate(`{length(nodes()), ${IS_JOINED}}`), '{1,false}')
-  assert.match(await untilFinding(controller, 'not_joined'), /global:sync has not ended: n2@/)
+  assert.match(await untilFinding(controller, 'not_joined'), /global:sync has not ended: n1@/)
 
   await newcomer.evaluate(reconnectDuringSync(member.node))
   await assertWaitsIn(newcomer, POLLERS)

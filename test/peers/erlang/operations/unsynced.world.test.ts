@@ -69,3 +69,14 @@ describe('global names that reach only one of two nodes', { skip, concurrency: t
     await assertReportedUntilRepair(await mesh.control(sidecarOf(nodes[1])), nodes[0], nodes[1])
   })
 })
+
+test('a controller fails its status, and names only the node that holds up all syncs', { skip }, async (t) => {
+  const { mesh, nodes, names } = await startNodes(t, 3)
+  await nodes[1].evaluate(HOLD_LOCK)
+  const controller = await mesh.control()
+  await controller.emits(undefined, ({ code, node }) => code === 'not_joined' && node !== names[1])
+  await until('the status to name only that node', async () => {
+    const { code, stdout } = await controller.run('status')
+    return code === 1 && stdout.includes(`has not ended: ${names[1]}. `)
+  })
+})
