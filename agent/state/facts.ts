@@ -48,6 +48,8 @@ export interface Facts {
   readonly hasDiscovered?: boolean | undefined
   /** The sightings at the last plan. */
   readonly sightings?: Sightings | undefined
+  /** The Erlang nodes with a lease, for each topology whose only source is a discovery function's registry. */
+  readonly leased?: ReadonlyMap<string, readonly NodeName[]> | undefined
   /** What the last dial of each peer found in its place. */
   readonly epmdNames?: ReadonlyMap<NodeName, EpmdNames> | undefined
   /** Why this node stays out of its cluster, one message for each peer that it cannot connect to. */
@@ -113,6 +115,9 @@ export interface UnnamedAddress extends Readonly<ErrorInfo> {
 
 /** The observation of a controller's source that lists only addresses. */
 export type ScannedObservation = Observation & { readonly unnamed?: readonly UnnamedAddress[] }
+
+/** The observation of a discovery function whose only source is a registry has its Erlang nodes in `leased`. */
+export type LeasedObservation = Observation & { readonly leased?: readonly NodeName[] }
 
 /** The unnamed addresses in the last observation of each source. Several sources can list one address. */
 export function unnamedIn(observations: Iterable<ScannedObservation>): UnnamedAddress[] {

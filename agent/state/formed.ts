@@ -6,7 +6,9 @@
 // 3. It does not lack nodes that a failing source has lost track of (sightings.ts).
 // 4. A node that was never formed is not outnumbered by running nodes that it cannot connect to. New nodes with the
 //    same wrong cookie connect to each other, so one peer does not show that it has joined.
-// 5. Without a peer, its first lookups have ended. The stored list of a restarted agent may predate the other nodes.
+// 5. A node that was never formed and has no peer must have current word that it is alone. Its first lookups have
+//    ended and none fails, because an earlier list may predate the other nodes. If a registry is its only source, it
+//    is in that registry.
 //
 // With `minPeers: 0`, the last two rules do not apply, and a topology whose sources list no node is formed too.
 import { joinMessages, listNames } from '../../core/common/excerpt.ts'
@@ -22,7 +24,7 @@ import { membersOf } from './members.ts'
 import { countConnected, isMissing, type Roster } from './peers.ts'
 import { isAbsent } from './reach.ts'
 import { type Condition, isNot, TRUE } from './ready.ts'
-import { missingUnlisted, sourcesOf } from './sightings.ts'
+import { isUnregistered, missingUnlisted, sourcesOf } from './sightings.ts'
 
 /** `roster` and `sightings` are those of the topology. */
 interface Evidence {
@@ -39,6 +41,9 @@ export interface FormedVerdict {
 }
 
 const AWAITS_LOOKUP = 'The stored list has no peer, and the first lookup has not ended yet.'
+/** Why a node is not formed although its last list has no peer. */
+export const ALONE_IN_OUTAGE =
+  'This node has no peer and a source is failing, so its cluster may be running without it. If it may serve alone, set policy.minPeers: 0.'
 const UNPLANNED: PlanTopologyReport = { formed: false, sources: {} }
 
 /** Applies the definition above. */
@@ -54,7 +59,9 @@ export function judgeFormed(topology: string, evidence: Evidence): FormedVerdict
     if (hasEnough && minPeers === undefined && isAloneByStoredList(topology, evidence)) return AWAITS_LOOKUP
     const unlisted = missingUnlisted(sightings, facts.role.required(minPeers ?? 1))
     const mustJoin = facts.role.kind === 'node' && minPeers !== 0 && !facts.wasFormed?.has(topology)
-    if (hasEnough && areSound && unlisted.length === 0) return mustJoin ? whyOutnumbered(evidence) : undefined
+    if (hasEnough && areSound && unlisted.length === 0) {
+      return mustJoin ? (whyNotAlone(topology, evidence) ?? whyOutnumbered(evidence)) : undefined
+    }
     const shortage = whyNotFormed(report, { roster, groups: groups ?? [], role: facts.role, minPeers })
     const lastListed = unlisted.length > 0 ? `Listed earlier, and still missing: ${listWithCodes(unlisted)}.` : ''
     return joinMessages([shortage, lastListed, describeOwnHost(topology, facts)].filter(Boolean))
@@ -91,7 +98,15 @@ function whyOutnumbered({ roster, sightings, facts }: Evidence): string | undefi
   return `${count}, and is still dialling ${listNames(untried.map(({ node }) => node))}.`
 }
 
-/** A lookup that fails ends the wait too. So does an earlier verdict, because a reload makes a source pending again. */
+function whyNotAlone(topology: string, { roster, facts }: Evidence): string | undefined {
+  if (countConnected(roster).connected > 0) return undefined
+  const sources = sourcesOf(topology, facts)
+  if (sources.some(({ outcome }) => outcome === 'failed')) return ALONE_IN_OUTAGE
+  if (!isUnregistered(sources)) return undefined
+  return sources.flatMap(({ notices = [] }) => notices).find(({ code }) => code === 'unregistered')?.message
+}
+
+/** An earlier verdict ends the wait, because a reload makes a source pending again. */
 function isAloneByStoredList(topology: string, { roster, facts }: Evidence): boolean {
   const isFirstLookup = facts.pendingTopologies?.has(topology) === true && !facts.wasFormed?.has(topology)
   // With `interval: never`, none may ever start.

@@ -5,6 +5,7 @@
 // The same holds for a *late* response: one that waited in the queue while the connections could not be listed. Its source made no lookup meanwhile.
 import type { NodeName } from '../../core/model/node-name.ts'
 import type { Plan } from '../../core/plan/types.ts'
+import type { LeasedObservation } from './facts.ts'
 import type { QueuedObservation, SourceId } from './inputs.ts'
 import type { AgentState, StepContext } from './state.ts'
 
@@ -15,7 +16,7 @@ const LOOKUP_MS = 30_000
 export function recordObservations(
   { observations }: AgentState,
   seen: readonly QueuedObservation[],
-  { now }: StepContext,
+  { now, config }: StepContext,
 ): void {
   for (const { topology, observation } of seen) {
     const { source: id, outcome } = observation
@@ -24,6 +25,8 @@ export function recordObservations(
     observations.late = observations.late.filter(isOther)
     if (observations.isQueueLate) observations.late.push({ topology, id, at: now })
     observations.hasResponse ||= outcome !== 'failed'
+    const { leased = [] }: LeasedObservation = observation
+    observations.leased.set(topology, config.topologies[topology]?.sources.length === 1 ? leased : [])
     if (observation.unnamed !== undefined) observations.scanned.set(id, observation)
     // A failure, such as the end of a stream, does not show that the unnamed addresses are gone.
     else if (outcome !== 'failed' || observation.members !== undefined) observations.scanned.delete(id)

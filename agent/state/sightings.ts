@@ -45,6 +45,11 @@ export function sourcesOf(topology: string, { plan }: Facts): SourceState[] {
   return Object.values(ownEntry(plan?.state.topologies ?? {}, topology)?.sources ?? {})
 }
 
+/** Whether each source is a registry that lacks this node. If no node registers, each seems to be the only one. */
+export function isUnregistered(sources: readonly SourceState[]): boolean {
+  return sources.length > 0 && sources.every(({ notices }) => notices?.some(({ code }) => code === 'unregistered'))
+}
+
 /** Whether a node was running and could not be connected when it was last seen, and not just for a moment. */
 export function keepsRefusing({ refusal }: Sighting): boolean {
   return refusal?.isLasting === true

@@ -81,6 +81,8 @@ export interface ObservationState {
   hasResponse: boolean
   /** The last observation of each source that has unnamed addresses. Only a controller has any, and it has one topology. */
   readonly scanned: Map<string, ScannedObservation>
+  /** See `leased` in facts.ts. */
+  readonly leased: Map<string, readonly NodeName[]>
 }
 
 /** connections.ts */
@@ -238,7 +240,15 @@ export function createState({ node, topologies }: Pick<Config, 'node' | 'topolog
     plan: undefined,
     planError: undefined,
     pair: { isOut: false, causes: new Map() },
-    observations: { queued: [], isQueueLate: false, pending, late: [], hasResponse: false, scanned: new Map() },
+    observations: {
+      queued: [],
+      isQueueLate: false,
+      pending,
+      late: [],
+      hasResponse: false,
+      scanned: new Map(),
+      leased: new Map(),
+    },
     connections: {
       report: undefined,
       links: new Set(),
@@ -309,6 +319,7 @@ export function factsOf(state: Readonly<AgentState>, { config, role, now, groupO
     pendingTopologies: new Set(state.observations.pending.map(({ topology }) => topology)),
     hasDiscovered: state.observations.hasDiscovered,
     sightings: state.formed.sightings,
+    leased: state.observations.leased,
     epmdNames: state.formed.epmdNames,
     outFor: state.pair.isOut ? Array.from(state.pair.causes.values(), ({ message }) => message) : [],
     groupOf,

@@ -11,6 +11,7 @@ import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import { ownEntry } from '../../core/plan/state.ts'
 import type { Sighting } from './facts.ts'
 import { describeSilentSources, firstMessages, listWithCodes } from './formation.ts'
+import { ALONE_IN_OUTAGE } from './formed.ts'
 import type { Snapshot } from './snapshot.ts'
 import { type Condition, describeCause, isNot, TRUE } from './ready.ts'
 import { rosterOf } from './peers.ts'
@@ -100,7 +101,7 @@ export function readinessOfNode(snapshot: Snapshot, node: NodeName): Condition {
 /** Why a single round has failed, for `rollcall once`, Lambda and Workers. Undefined if it has not. */
 export function whyRoundFailed(snapshot: Snapshot): string | undefined {
   const { role, ready, allConnected, outsiders } = snapshot
-  if (ready.status !== 'true' && !lacksOnlyStoppedNodes(snapshot))
+  if (ready.status !== 'true' && !lacksOnlyStoppedNodes(snapshot) && !lacksOnlyResponse(snapshot))
     return `${role.words.roundFailed}. ${missingOf(snapshot)}`
   if (!role.answersForAll || allConnected.status === 'true') return undefined
   if (allConnected.status === 'unknown') return `Cannot tell whether the nodes are connected. ${allConnected.message}`
@@ -125,6 +126,11 @@ function lacksOnlyStoppedNodes({ role, topologies, plan, allConnected, peers, ou
     Object.values(topologies).every(({ policy }) => policy.minPeers === undefined) &&
     Object.values(plan?.topologies ?? {}).every((report) => describeSilentSources(report).length === 0)
   )
+}
+
+/** Each run of the only node's job is new, and a brief outage must not make each one send mail. */
+function lacksOnlyResponse({ causes }: Snapshot): boolean {
+  return causes.every(({ message }) => message === ALONE_IN_OUTAGE)
 }
 
 function missingOf({ causes }: Snapshot): string {

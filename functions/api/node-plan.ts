@@ -74,7 +74,8 @@ export function planFor(request: PlanRequest, cache: TopologyCache, refresh: Ref
   }
 
   function leasedOf(peers: readonly NodeName[]): NodeName[] {
-    if (!new Set(peers).isDisjointFrom(new Set(connected))) return []
+    const linked = new Set(connected)
+    if (peers.some((node) => linked.has(node))) return []
     const members = cache.snapshot()?.members ?? []
     const registry = registration.registryOf(cache)
     return peers.filter(

@@ -1,6 +1,7 @@
 // situations.yaml against the agent's state machine, and against the health that follows from a sidecar's reports.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createRegistryReader } from '../../agent/plugins/function/registry.ts'
 import { healthReportOf } from '../../agent/state/health-report.ts'
 import { CLUSTER_ROLE, NODE_ROLE } from '../../agent/state/role.ts'
 import { snapshotOf } from '../../agent/state/snapshot.ts'
@@ -9,11 +10,20 @@ import { step } from '../../agent/state/step.ts'
 import { healthOf } from '../../agent/state/verdicts.ts'
 import { AnyCodeError } from '../../core/common/error.ts'
 import { plan } from '../../core/plan/plan.ts'
-import { configOf, reportOf } from '../support/fakes.ts'
+import { configOf, createFakeLog, reportOf } from '../support/fakes.ts'
 import { createFunction } from './discovery-function.ts'
 import { assertVerdicts, CODES, SELF, SITUATIONS, TICK_MS } from './situations.ts'
 
-function createAgent(role, { minPeers }) {
+const REFUSED = Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' })
+
+/** The observation as the `function` source passes it on from a registry. */
+function fromRegistry(observation, register: boolean) {
+  const listing = { members: observation.members, sources: [{ source: 'registry' }] }
+  const context = { self: SELF, log: createFakeLog(), registration: register ? 'done' : 'off' }
+  return createRegistryReader()(observation, listing, context)
+}
+
+function createAgent(role, { minPeers, registry, register = true }) {
   const isController = role === CLUSTER_ROLE
   const { config } = configOf({ dns: {} }, { intervalMs: TICK_MS, policy: { minPeers } })
   const groupOf = isController ? () => 'web' : undefined
@@ -38,12 +48,17 @@ function createAgent(role, { minPeers }) {
       state = createState(config)
       post({ type: 'start', self: isController ? 'controller@h' : SELF, saved })
     }
-    post({ type: 'observation', topology: 'web', observation })
+    post({
+      type: 'observation',
+      topology: 'web',
+      observation: registry ? fromRegistry(observation, register) : observation,
+    })
     post({ type: 'timer' })
     for (const { node, state: peerState } of peers) {
       const code = CODES[peerState]
       if (!code || !state.dials.running.has(node)) continue
-      post({ type: 'dialled', node, failure: { thrown: new AnyCodeError(code, 'The dial has failed.') } })
+      const cause = peerState === 'closed' ? REFUSED : undefined
+      post({ type: 'dialled', node, failure: { thrown: new AnyCodeError(code, 'The dial has failed.', { cause }) } })
     }
     post({ type: 'timer' })
 

@@ -37,7 +37,7 @@ describe('the Erlang client', { skip: missingReleases([OTP]) }, () => {
   for (const situation of SITUATIONS) {
     it(situation.name, { timeout: 60_000 }, async () => {
       const { plan, judge } = createFunction(situation)
-      await ask(`{start, '${SELF}', false}`)
+      await ask(`{start, '${SELF}', ${situation.register ?? true}}`)
       await assertVerdicts(situation, async (tick) => {
         const peers = tick.peers.map(({ node, state }) => `{'${node}', ${state}, ${CODES[state] ?? 'none'}}`)
         const text = await plan(tick, await ask(`{tick, ${tick.now}, [${peers.join()}]}`))

@@ -7,8 +7,9 @@ import { withRequest } from '../support/request.ts'
 const PATH = '/v1/topologies/web'
 
 /** A discovery function in this process, whose source and clock follow the ticks. */
-export function createFunction({ minPeers }) {
-  const web = { sources: [{ dns: { query: 'app.test', basename: 'app' } }], policy: { minPeers } }
+export function createFunction({ minPeers, registry }) {
+  const source = registry ? { registry: { store: 'memory' } } : { dns: { query: 'app.test', basename: 'app' } }
+  const web = { sources: [source], policy: { minPeers } }
   let current = { now: 0 }
   const app = withRequest(
     createApp({
@@ -21,6 +22,9 @@ export function createFunction({ minPeers }) {
 
   async function plan(tick, body: string): Promise<string> {
     current = tick
+    for (const { node } of registry ? tick.observation.members : []) {
+      await app.request(`${PATH}/members/${node}`, { method: 'PUT', body: '{"id":"1"}' })
+    }
     const response = await app.request(`${PATH}/plan`, { method: 'POST', body, headers: { Accept: 'text/plain' } })
     return await response.text()
   }

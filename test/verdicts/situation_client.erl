@@ -38,7 +38,9 @@ handle({plan, Text}, #{world := World, view := Before, request := Request, peers
     {Results, Dialled} = lists:mapfoldl(fun(Peer, Next) -> dial(Peer, World, Next) end, Planned, Dials),
     View = rollcall_view:confirm_formed(Dialled),
     #{ready := IsReady} = Judged = judge_ready(not lists:member(hanging, Results), State#{view := View}),
+    Verdict = IsReady orelse rollcall_readiness:verdict(World, View, maps:get(readiness, Judged)),
     IsFine =
+        not (is_tuple(Verdict) andalso element(1, Verdict) =:= alone) andalso
         rollcall_view:is_formed(View) andalso rollcall_view:missing(World, View) =:= [] andalso outcome(View) =:= ok,
     Body = rollcall_text:plan_request(Request#{report => rollcall_view:health_report(World, View)}),
     Format = "{\"ready\":~s,\"fine\":~s,\"warns\":~s,\"request\":~s}",

@@ -12,20 +12,22 @@ export const SITUATIONS = parse(readFileSync(new URL('situations.yaml', import.m
 export const CODES = {
   refusing: 'cookie_rejected',
   stopped: 'not_registered',
+  closed: 'epmd_unreachable',
   silent: 'epmd_unreachable',
   replaced: 'wrong_node',
 }
 
 const BEGIN = 1_800_000_000_000
-const PEER = /^(-|(connected|refusing|stopped|silent|hanging|replaced)( delisted)?)$/
+const PEER = /^(-|(connected|refusing|stopped|closed|silent|hanging|replaced)( delisted)?)$/
 
 /** The world at each tick of a situation. */
-export function* ticksOf({ history, ttl = '0s' }) {
+export function* ticksOf({ history, ttl = '0s', register = true }) {
   let now = BEGIN
   for (const [index, period] of history.entries()) {
     const [, duration, states, event] = /^(\w+): ([^;]+)(?:; (empty|failing|partial|restart))?$/.exec(period)
     const peers = states.split(', ').flatMap(readPeer)
-    const listed = event === 'empty' ? [] : [SELF, ...peers.filter((peer) => peer.isListed).map((peer) => peer.node)]
+    const own = register ? [SELF] : []
+    const listed = event === 'empty' ? [] : [...own, ...peers.filter((peer) => peer.isListed).map((peer) => peer.node)]
     const partial = event === 'partial' && { outcome: event, reason: 'truncated' }
     for (let passed = 0; passed < parseDuration(duration); passed += TICK_MS) {
       yield {
@@ -62,6 +64,7 @@ export async function assertVerdicts(situation, take): Promise<void> {
   const actual = {}
   for (const tick of ticksOf(situation)) {
     for (const [setup, verdicts] of Object.entries(await take(tick))) {
+      if (situation.registry && !isOfNode(setup)) continue
       const warns = tick.isLastPeriod && (verdicts.warns || actual[setup]?.warns === true)
       actual[setup] = { ...verdicts, warns }
     }
@@ -72,5 +75,9 @@ export async function assertVerdicts(situation, take): Promise<void> {
 
 function expectedOf(situation, setup: string) {
   const { ready, fine, warns } = { ...situation.expect, ...situation[setup] }
-  return setup === 'sidecar' || setup === 'client' ? { ready, fine, warns } : { fine, warns }
+  return isOfNode(setup) ? { ready, fine, warns } : { fine, warns }
+}
+
+function isOfNode(setup: string): boolean {
+  return setup === 'sidecar' || setup === 'client'
 }

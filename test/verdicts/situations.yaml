@@ -4,12 +4,14 @@
 #   connected
 #   refusing    It runs with another cookie.
 #   stopped     It has shut down in order, or never ran. Its host says so.
+#   closed      Its host refuses the connection to epmd: it has stopped with its epmd, or a firewall rejects.
 #   silent      Its host does not reply.
 #   hanging     The dial has not ended yet.
 #   replaced    A node with another name runs at its address.
 #   -           It does not exist yet.
 # The source lists the node, and each peer that is not marked `delisted`. After a semicolon, the source can be `empty`,
 # `partial` or `failing`, or an agent can `restart` with its stored state. `minPeers` and `ttl` are unset by default.
+# With `registry`, that is the only source, and `register: false` omits the node. Only its own verdicts are checked.
 #
 # `expect` has the verdicts at the end:
 #              ready      fine                        warns (of a peer, in the last period)
@@ -40,6 +42,53 @@
 - name: the first node of a cold start
   history: ['30s: stopped, stopped']
   expect: { ready: true, fine: false, warns: false }
+
+- name: the first node of a cold start, where no epmd runs either
+  history: ['30s: closed, closed']
+  expect: { ready: true, fine: false, warns: false }
+
+- name: the only node of a registry
+  registry: true
+  history: ['10s: -']
+  expect: { ready: true, fine: true, warns: false }
+
+- name: a node with a lease refuses the connection to epmd
+  registry: true
+  history: ['90s: stopped, closed']
+  expect: { ready: false, fine: false, warns: true }
+
+- name: the lease of such a node expires
+  registry: true
+  history: ['30s: closed', '60s: closed delisted']
+  expect: { ready: true, fine: true, warns: false }
+
+- name: the epmd of a node with a lease says that it has stopped
+  registry: true
+  history: ['30s: stopped']
+  expect: { ready: true, fine: false, warns: false }
+
+- name: another node responds in place of one with a lease
+  registry: true
+  history: ['30s: replaced']
+  expect: { ready: true, fine: false, warns: true }
+
+- name: a node that does not register is alone
+  registry: true
+  register: false
+  history: ['60s: -']
+  expect: { ready: false, fine: false, warns: false }
+
+- name: a node that does not register finds its peers stopped
+  registry: true
+  register: false
+  history: ['30s: stopped']
+  expect: { ready: false, fine: false, warns: false }
+
+- name: a node that does not register has a peer
+  registry: true
+  register: false
+  history: ['30s: connected']
+  expect: { ready: true, fine: true, warns: false }
 
 - name: the first node, with minPeers
   minPeers: 1

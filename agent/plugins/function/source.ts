@@ -20,6 +20,7 @@ import { jitter, spread } from '../../../core/common/backoff.ts'
 import { readTokenFile } from '../../../runtime/value-file.ts'
 import { createHostsFilter } from './hosts.ts'
 import { createLeaseKeeper, type LeaseKeeper, ONCE, withPreflight } from '../../../clients/typescript/lease.ts'
+import { createRegistryReader } from './registry.ts'
 import { createReporter, type Reporter } from './reporter.ts'
 import {
   type IncarnationContext,
@@ -68,6 +69,7 @@ export function createFunctionSource({
 }: FunctionSeams = {}): FunctionSource {
   const observe = createReader()
   const applyHosts = createHostsFilter()
+  const applyRegistry = createRegistryReader()
   let client: Client | undefined
   let lease: LeaseKeeper | undefined
   let reporter: Reporter | undefined
@@ -75,8 +77,12 @@ export function createFunctionSource({
   let singleId = ONCE
   let hasWarned = false
 
-  function read(listing: Listing, context: SourceContext): Observation {
-    return applyHosts(observe(listing, context.source), listing, context)
+  function read(listing: Listing, { register }: FunctionOptions, context: SourceContext): Observation {
+    const observation = applyHosts(observe(listing, context.source), listing, context)
+    // A single query, as in `rollcall look`, does not register.
+    const isPending = !context.listenOnly && lease?.grantedMs() === undefined
+    const registration = isPending ? 'pending' : 'done'
+    return applyRegistry(observation, listing, { ...context, registration: register ? registration : 'off' })
   }
 
   function clientOptions(
@@ -135,7 +141,7 @@ export function createFunctionSource({
         singleId = await singleRunId(incarnation, { client, node: self, signal })
       const registered = (await keeper?.announce(signal, { members: true }))?.listing
       if (id === undefined) hasWarned ||= warnOfShortLease(keeper?.grantedMs(), context)
-      const observation = read(registered ?? (await client.members({ signal })), context)
+      const observation = read(registered ?? (await client.members({ signal })), options, context)
       // An agent with `watch: false` has no other occasion.
       if (keeper === undefined || keeper.isRefused()) await reporting?.sendIfDue(signal)
       if (keeper !== undefined && self !== undefined && registered === undefined)
@@ -148,7 +154,8 @@ export function createFunctionSource({
     watch(options, context) {
       id ??= newId()
       const parts = { lease: leaseOf(options, context), reporter: reporterOf(options, context) }
-      return follow({ client: clientOf(options, context), ...parts, context, clock, read })
+      const readListing = (listing: Listing) => read(listing, options, context)
+      return follow({ client: clientOf(options, context), ...parts, context, clock, read: readListing })
     },
 
     sendReport: async (signal) => await reporter?.sendIfDue(signal),
@@ -184,7 +191,7 @@ interface FunctionWatch {
   reporter: Reporter | undefined
   context: SourceContext
   clock: Clock
-  read: (listing: Listing, context: SourceContext) => Observation
+  read: (listing: Listing) => Observation
 }
 
 async function* follow({ client, lease, reporter, context, clock, read }: FunctionWatch): AsyncGenerator<Observation> {
@@ -247,7 +254,7 @@ async function* follow({ client, lease, reporter, context, clock, read }: Functi
       responses++
       if (declines < MAX_DECLINES) declines = listing.waits ? 0 : declines + 1
       lease?.checkHolder(listing)
-      const observation = read(listing, context)
+      const observation = read(listing)
       const hasChanged = listing.revision !== revision
       revision = listing.revision
       if (hasChanged) needsFastPoll(observation)

@@ -1,4 +1,5 @@
 // Nodes start and stop because an operator wants them to.
+import { filterPackets } from '../../peers/erlang/client/client-lab.ts'
 import type { Scenario } from '../scenario.ts'
 
 export const DEPLOYS: readonly Scenario[] = [
@@ -171,6 +172,26 @@ export const DEPLOYS: readonly Scenario[] = [
       await expect.recovery(() => cluster.start(4))
       await expect.ready(4)
       await expect.noHarm()
+    },
+  },
+  {
+    name: 'firewall that rejects epmd',
+    onlyIn: ['function', 'sidecars'],
+    isTestOnly: true,
+    nodes: [1],
+    registry: { ttl: '15s' },
+    async run(cluster, expect) {
+      // Until the registry is complete, a sidecar takes no node for the first.
+      await expect.fine(1)
+      await cluster.powerOn(2)
+      const rule = 'iifname != "lo" tcp dport 4369 reject'
+      const heals = [1, 2].map((host) => filterPackets(cluster.site.machine(host), rule))
+      await cluster.start(2)
+      await expect.rounds(2)
+      await expect.notReady(2)
+      await expect.ready(1)
+      await expect.recovery(async () => heals.forEach((heal) => heal()))
+      await expect.ready(2)
     },
   },
   {

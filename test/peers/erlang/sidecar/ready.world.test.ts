@@ -9,6 +9,7 @@ import type { NodeDriver } from '../../../../agent/distributions/driver.ts'
 import { openDriver } from '../../../../agent/run/open-driver.ts'
 import type { AgentPlan } from '../../../../agent/state/agent-plan.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
+import { serve } from '../../../../functions/node.ts'
 import { CLI, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { createFakeLog } from '../../../support/fakes.ts'
 import { createManualClock } from '../../../support/manual-clock.ts'
@@ -105,6 +106,31 @@ test('a node whose peers have another cookie is not ready, and says so', { skip 
   const others = [await start('b@127.0.0.42', { cookie: 'other' }), await start('c@127.0.0.43', { cookie: 'third' })]
   const seen = await observe({ ...site, self, listed: [self, ...others.map(({ node }) => node)] })
   isOutside(seen, /b@127\.0\.0\.42 .*cookie.*c@127\.0\.0\.43 .*cookie/)
+})
+
+test('a node without a peer is ready in a registry only if it registers, and says so', { skip }, async (t) => {
+  const { start, directory, epmdPort } = await setUp(t)
+  const { node: self } = await start('a@127.0.0.41')
+  const topologies = { web: { sources: [{ registry: { store: 'memory' } }] } }
+  const served = await serve({ config: parseConfig({ auth: 'none', topologies }), log: createFakeLog(), port: 0 })
+  t.after(() => served.close())
+
+  async function runOnce(register: boolean) {
+    const web = { sources: [{ function: { url: served.url, register } }] }
+    const config = {
+      node: self,
+      distribution: { beam: { cookie: COOKIE, epmd: { port: epmdPort } } },
+      topologies: { web },
+    }
+    await writeFile(join(directory, 'rollcall.json'), JSON.stringify(config))
+    return await startCli(['once', '--config', 'rollcall.json'], { cwd: directory }).ended
+  }
+
+  const { code, stderr } = await runOnce(false)
+  assert.equal(code, 1, stderr)
+  assert.match(stderr, /"code":"unregistered"/)
+  assert.match(stderr, /web: This node is not in the registry.*Set register: true/)
+  assert.equal((await runOnce(true)).code, 0)
 })
 
 test('a node whose peers have short names is not ready, and says so', { skip }, async (t) => {
