@@ -77,7 +77,7 @@ export const EXCEPTIONS: readonly Exception[] = [
     guarantee: 'Readiness causes no outage',
     setups: ['function'],
     reason:
-      "If the only node's host dies, its successor cannot tell that from a firewall. It is unready until the sources drop the old node: up to 42 s with a registry",
+      "If the only node's host or epmd dies with it, its successor cannot tell that from a firewall. It is unready until the sources drop the old node: up to 42 s with a registry",
     // No check asserts a time.
     checks: [],
   },

@@ -92,7 +92,7 @@ async function runOnKubernetes(t: TestContext, { release, deploy }): Promise<voi
     const variables = Object.entries(data).map(([name, value]) => `${name}=${atob(value)}`)
     await host.start(release, { url, variables })
   }
-  const probe = container.startupProbe.exec.command.map((word) => `'${word.replace('/app/', '')}'`).join(' ')
+  const probe = container.readinessProbe.exec.command.map((word) => `'${word.replace('/app/', '')}'`).join(' ')
   const [late, ...pods] = await openHosts(t, 3)
   for (const pod of pods) await startPod(pod)
   await untilFullMesh(pods, HANG_MS)

@@ -56,10 +56,10 @@ test('with the files of init, each release of a rolling update joins at boot, an
   const release = await buildRelease(SINGLETON_APP, lab.vmArgs)
   t.after(() => release.remove())
 
-  const probeBlock = blocks(await readDocument('docs/guides/boot.md'), 'yaml').find((block) =>
-    block.includes('startupProbe'),
-  )
-  const [, ...probe] = parse(probeBlock ?? '').startupProbe.exec.command
+  const [probe, limitedProbe] = blocks(await readDocument('docs/guides/boot.md'), 'yaml')
+    .filter((block) => block.includes('readinessProbe'))
+    .map((block) => parse(block).readinessProbe.exec.command.slice(1))
+  const limitedTo = (ms: number) => limitedProbe.map((word) => word.replace('30_000', String(ms)))
 
   /** Starts a release in the next pod. As with a kubelet, the API server learns the pod's address only afterwards. */
   async function startPod() {
@@ -69,11 +69,7 @@ test('with the files of init, each release of a rolling update joins at boot, an
     const start = await startOf(running)
     const name = `app-${address.replaceAll('.', '-')}`
     await space.pod(name, { ips: [address] })
-    const passes = async (limitMs: number) =>
-      (await release.run(
-        options,
-        probe.map((word) => word.replace('30_000', String(limitMs))),
-      ).ended) === 0
+    const passes = async (command: string[]) => (await release.run(options, command).ended) === 0
     return { ...running, ...start, name, passes, rpc: (code: string) => release.run(options, ['rpc', code]) }
   }
 
@@ -83,7 +79,7 @@ test('with the files of init, each release of a rolling update joins at boot, an
   for (let replaced = 0; replaced < 3; replaced++) {
     const added = await startPod()
     assert.equal(added.isLeader, !pods.some(({ isLeader }) => isLeader))
-    assert.ok(await added.passes(HOUR_MS))
+    assert.ok(await added.passes(probe))
     pods.push(added)
     await assertOneCluster(pods)
     const oldest = pods.shift() ?? assert.fail()
@@ -99,7 +95,8 @@ test('with the files of init, each release of a rolling update joins at boot, an
 
   await lab.kubelet.stop()
   const alone = await startPod()
-  assert.deepEqual([alone.hasJoined, await alone.passes(HOUR_MS), await alone.passes(1)], [false, false, true])
+  assert.deepEqual([alone.hasJoined, await alone.passes(probe)], [false, false])
+  assert.deepEqual([await alone.passes(limitedTo(HOUR_MS)), await alone.passes(limitedTo(1))], [false, true])
 })
 
 const lossesOf = (pods: readonly AppPod[]) =>

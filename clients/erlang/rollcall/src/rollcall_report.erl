@@ -142,7 +142,7 @@ sync({hangs, [Node | _]}, Report) ->
 sync({hangs, []}, Report) ->
     Message =
         "This node is connected, but has not joined, because global:sync has not ended. Check whether a member is "
-        "dead, hangs, or is a visible node without global. If none is, restart this node.",
+        "dead or hangs. If none is, restart this node.",
     failed({sync, node()}, {error, not_joined, Message}, warning, Report);
 sync(ended, Report) ->
     [?LOG_NOTICE("rollcall: global:sync has ended") || is_failing({sync, node()}, Report)],

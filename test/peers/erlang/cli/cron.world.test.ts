@@ -166,6 +166,12 @@ describe('infra/cron/cron.sh', {
     await assert.rejects(node.run(), { stdout: /^a@127\.0\.0\.1 is outside .* your subnet's range under hosts\D*$/ })
   })
 
+  test('advises the naming script if its node is named after its container', async (t) => {
+    const { url } = await serveLoopback(t, (_request, response) => void response.end('outside\ncontainer\npeers\n'))
+    const [node] = await startNodes(t, url, { REGISTER: 'no' }, NODES.slice(0, 1))
+    await assert.rejects(node.run(), { stdout: /^a@127\.0\.0\.1 is outside .* naming script/ })
+  })
+
   test('runs no code from an untrusted node name', async (t) => {
     const directory = await temporaryDirectory({})
     t.after(() => directory.remove())
