@@ -6,6 +6,9 @@
 // - A node is removed only if every source that listed it is trusted and no longer lists it. A listening source, such as gossip, loses its
 //   say when it has not heard the node for `confirm`.
 // - Mass-removal protection (`guard` in reports): beyond `budget`, removals wait for `confirm`. Beyond `limit`, no node is removed.
+//
+// With `disconnect: never`, a removal only means that the node is not dialled again. It keeps its connections, so no
+// report or event announces a delay or a protection.
 import type { NodeName } from '../model/node-name.ts'
 import { confirmOf, graceOf, type Policy } from '../model/policy.ts'
 import { type Evaluation, isDeparting, type NodeStatus } from './node-status.ts'
@@ -17,8 +20,10 @@ type Absent = NodeStatus & { kind: 'absent' }
 
 /** A topology whose removals are decided. */
 export interface DecidedTopology extends Evaluation {
-  /** Set while mass-removal protection keeps nodes. */
+  /** Set while mass-removal protection keeps nodes connected. */
   readonly guard: PlanTopologyReport['guard']
+  /** Whether more nodes are missing than `limit` allows, so that no delay runs. */
+  readonly isOverLimit: boolean
   /** How much longer a node must be missing before it is removed, in ms. */
   readonly remainingMs: (status: Absent) => number
   /** Connections to close because a partial mesh has too many. */
@@ -63,15 +68,15 @@ export function decideRemovals(evaluation: Evaluation, context: PlanContext): De
   }
 
   let guard: DecidedTopology['guard']
-  if (isOverBudget && due.length < absent.length) {
+  if (isOverBudget && due.length < absent.length && policy.disconnect !== 'never') {
     const longestMs = absent.reduce((longest, status) => Math.max(longest, remainingMs(status)), 0)
     guard = { absent: absent.length, members, until: context.input.now + longestMs }
     if (isOverLimit) guard.limited = true
   }
   // Time beyond the limit does not count: once fewer nodes are missing, each of them waits for the full time.
-  if (guard?.limited) resetMissCounts(state.sources, (node) => statuses.get(node)?.kind === 'absent')
+  if (isOverLimit) resetMissCounts(state.sources, (node) => statuses.get(node)?.kind === 'absent')
   reportGuard(guard, evaluation)
-  return { ...evaluation, statuses, guard, remainingMs }
+  return { ...evaluation, statuses, guard, isOverLimit, remainingMs }
 }
 
 function connectedAbsentNodes({ statuses }: Evaluation, { linked }: PlanContext): (Absent & { node: NodeName })[] {
@@ -105,14 +110,19 @@ function verdictOf(node: NodeName, topology: DecidedTopology, { input: { now }, 
   const { policy, state, intervalMs, guard } = topology
   const status = topology.statuses.get(node)
   const hold = (reason: HoldReason): Verdict => ({ hold: { reason } })
-  const disconnect = (reason: DisconnectReason) =>
-    policy.disconnect === 'never' ? hold('policy') : { disconnect: reason }
+  const disconnect = (reason: DisconnectReason): Verdict => ({ disconnect: reason })
   function holdFor(ms: number, reason: HoldReason): Verdict {
     // Only a response adds to the time for which a node is missing, so there is nothing to recheck before the next one.
     recheckAt(now + (reason === 'leaving' ? Math.min(ms, intervalMs) : intervalMs))
     return { hold: { reason, until: now + Math.max(0, ms) } }
   }
-  if (topology.surplus?.includes(node)) return disconnect('not_chosen')
+  const isSurplus = topology.surplus?.includes(node)
+  if (policy.disconnect === 'never') {
+    // With any other reason, a node that is leaving would dial its peers again.
+    if (status?.kind === 'leaving') return hold('leaving')
+    return isSurplus || status !== undefined ? hold('policy') : {}
+  }
+  if (isSurplus) return disconnect('not_chosen')
   if (status === undefined) return topology.hasPendingSource ? hold('source_failed') : {}
   if (status.kind === 'removed') return disconnect('absent')
   if (status.kind === 'source_failed' || status.kind === 'doubted') return hold(status.kind)

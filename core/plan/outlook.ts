@@ -50,9 +50,9 @@ function lagsBehindSources({ topology, state }: PlannedTopology, { input }: Plan
 }
 
 /** Whether the delay before a removal runs for a connected node, or for this one. */
-function awaitsRemoval({ statuses, guard, policy, state }: PlannedTopology, { linked }: PlanContext): boolean {
+function awaitsRemoval({ statuses, isOverLimit, policy, state }: PlannedTopology, { linked }: PlanContext): boolean {
   function isPending(status: NodeStatus): boolean {
-    if (status.kind === 'absent') return !guard?.limited
+    if (status.kind === 'absent') return !isOverLimit
     return status.kind === 'leaving' && policy.disconnect !== 'never' && state.clock - status.sinceClock < policy.drain
   }
   return [...statuses].some(([node, status]) => linked.has(node) && isPending(status))

@@ -54,7 +54,8 @@ export function reportConditions(evaluation: Evaluation, { input, linked }: Plan
   const blocked = [...statuses].filter(([node, status]) => linked.has(node) && isBlocked(status)).length
   // A source that has not been queried yet is not failing.
   const failing = sources.filter(([, { outcome }]) => outcome === 'failed').map(([id]) => id)
-  if (begins(state, 'source_blocks_removal', blocked > 0 && failing.length > 0)) {
+  const blocksRemoval = blocked > 0 && failing.length > 0 && policy.disconnect !== 'never'
+  if (begins(state, 'source_blocks_removal', blocksRemoval)) {
     const message = `a failing source (${failing.join(', ')}) blocks the removal of unlisted nodes (${blocked}); repair it or remove it from the config`
     emit('source_blocks_removal', message)
   }

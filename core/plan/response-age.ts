@@ -63,7 +63,7 @@ function updateTtl(source: SourceState, remainingMs: number, { clock, intervalMs
 export function reportSlowSource(source: SourceState, periodMs: number, context: ObserveContext): void {
   const { policy, intervalMs, emit } = context
   const graceMs = graceOf(policy, periodMs)
-  const isSlow = periodMs > intervalMs && graceMs > policy.grace
+  const isSlow = periodMs > intervalMs && graceMs > policy.grace && policy.disconnect !== 'never'
   if (isSlow && !source.slow) {
     const seconds = Math.round(periodMs / 1_000)
     const minutes = Math.round(graceMs / 6_000) / 10
