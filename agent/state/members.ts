@@ -3,7 +3,14 @@
 import type { HostPort } from '../../core/common/host-port.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { forget } from '../../core/plan/node-status.ts'
-import { isKnown, knownNodes, ownEntry, type State, type TopologyState } from '../../core/plan/state.ts'
+import {
+  isKnown,
+  knownNodes,
+  ownEntry,
+  type SourceState,
+  type State,
+  type TopologyState,
+} from '../../core/plan/state.ts'
 
 /** The **listed** nodes: those in the last response of a source, which no source of the same topology reports as leaving. */
 export function listedNodes(state: State): Set<NodeName> {
@@ -47,6 +54,17 @@ export function departingNodes(topology: TopologyState): Set<NodeName> {
 /** The members that a source reports as leaving. */
 export function leavingNodes({ sources }: TopologyState): NodeName[] {
   return Object.values(sources).flatMap(({ leavingClocks }) => Object.keys(leavingClocks))
+}
+
+/** The **delisted** members: each source that listed one now lacks it in a complete response, and it is not leaving. */
+export function delistedNodes(topology: TopologyState): NodeName[] {
+  const sources = Object.values(topology.sources)
+  const leaving = new Set(leavingNodes(topology))
+  const missing = new Set(sources.flatMap((source) => Object.keys(source.missing)))
+  function isLackedBy({ listed, missing: lacked, outcome }: SourceState, node: NodeName): boolean {
+    return Object.hasOwn(lacked, node) ? outcome === 'complete' : !listed.includes(node)
+  }
+  return [...missing].filter((node) => !leaving.has(node) && sources.every((source) => isLackedBy(source, node)))
 }
 
 /** Whether a source listed this node itself earlier, and none does any more. */

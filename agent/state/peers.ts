@@ -25,7 +25,7 @@ import { addressesIn, membersOf } from './members.ts'
 export type PeerConnectionState =
   'connected' | 'silent' | 'dialling' | 'backoff' | 'refused' | 'queued' | 'lost' | 'leaving' | 'not_chosen'
 
-// The other reasons to hold a node concern its removal.
+// The other reasons to hold a node concern its removal. A connected node that `policy` holds has none pending.
 const HELD: Partial<Record<HoldReason, PeerConnectionState>> = {
   dialling: 'dialling',
   backoff: 'backoff',
@@ -46,7 +46,7 @@ export interface PeerReport {
   lastError?: DialFailure
   /** Absent if it has not lost its connection since the agent started. */
   lastDisconnect?: LastDisconnect
-  /** Set for a connected peer that is missing from its sources, or that they report as leaving. */
+  /** Set for a connected peer that the sources report as leaving, or that they lack with `disconnect: absent`. */
   removal?: PendingRemoval
   /** The topologies that it belongs to. Absent if there is only one. */
   topologies?: string[]
@@ -83,8 +83,8 @@ export function peersOf(
   const removals = new Map<NodeName, PendingRemoval>()
   for (const { node, reason } of plan.disconnect) removals.set(node, { step: 'disconnect', reason })
   for (const { node, reason, until } of plan.hold) {
-    const isAboutDial = reason !== 'policy' && Object.hasOwn(HELD, reason)
-    if (!isAboutDial) removals.set(node, { step: 'hold', reason, ...(until !== undefined && { until }) })
+    if (!Object.hasOwn(HELD, reason))
+      removals.set(node, { step: 'hold', reason, ...(until !== undefined && { until }) })
   }
   const others = membersOf(plan.state).filter((node) => node !== plan.state.self)
   const memberships = membershipsIn(plan.state)

@@ -14,12 +14,13 @@
 // commands and routes make of them.
 import type { ErrorInfo } from '../../core/common/error.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
+import { ownEntry } from '../../core/plan/state.ts'
 import { type AgentPlan, withOutcomes } from './agent-plan.ts'
 import { withLastDisconnect } from './drops.ts'
 import type { Facts, Sightings, UnnamedAddress } from './facts.ts'
 import { describeConnected } from './formation.ts'
 import { type FormedVerdict, judgeFormed } from './formed.ts'
-import { departingNodes, isSelfUnlisted, listedNodes, membersOf } from './members.ts'
+import { delistedNodes, departingNodes, isSelfUnlisted, listedNodes, membersOf } from './members.ts'
 import { describeSilence, isMissing, type PeerReport, peersOf, type Roster, rosterOf } from './peers.ts'
 import type { Reach } from './reach.ts'
 import { type Condition, HAS_LEFT, isNot, judgeReadiness, NO_PLAN, type Readiness, TRUE, unknownIf } from './ready.ts'
@@ -72,6 +73,8 @@ export interface Snapshot extends Roster, Readiness {
   readonly unlisted: readonly NodeName[]
   readonly hidden: readonly NodeName[]
   readonly unsynced: readonly NodeName[]
+  /** The delisted members that stay connected because of `disconnect: never`. */
+  readonly delisted: readonly NodeName[]
   readonly isSelfUnlisted: boolean
   readonly allConnected: Condition
 }
@@ -118,6 +121,7 @@ export function snapshotOf(facts: Facts): Snapshot {
     unlisted,
     hidden,
     unsynced: facts.unsynced ?? [],
+    delisted: keptDelisted(members, facts),
     isSelfUnlisted: plan !== undefined && !plan.leave && isSelfUnlisted(plan.state),
     ...readiness,
     allConnected:
@@ -165,6 +169,17 @@ function viewMembers(
       return [node, view]
     }),
   )
+}
+
+function keptDelisted(members: Snapshot['members'], { plan, topologies }: Facts): NodeName[] {
+  const delisted = Object.entries(plan?.state.topologies ?? {})
+    .filter(([name]) => ownEntry(topologies, name)?.policy.disconnect === 'never')
+    .flatMap(([, topology]) => delistedNodes(topology))
+  return [...new Set(delisted)].sort().filter((node) => {
+    const member = members.get(node)
+    // Another topology may still list it.
+    return member?.state === 'connected' && !member.isListed
+  })
 }
 
 function judgeConnected(peer: PeerReport): Condition {

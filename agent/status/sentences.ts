@@ -6,6 +6,7 @@ import { describeDuration } from '../../core/schema/duration.ts'
 import { describeDrop, type LastDisconnect, RECENT_DROPS_MS } from '../state/drops.ts'
 import type { UnexpectedNodes } from '../state/inputs.ts'
 import type { GroupReport } from '../state/agent-plan.ts'
+import { DELISTED_ADVICE, describeDelisted } from '../../core/health/delisted.ts'
 import { describeUnsynced } from '../../core/health/unsynced.ts'
 import type { PeerReport } from '../state/peers.ts'
 
@@ -28,7 +29,7 @@ export const REASON_SENTENCES: Readonly<Record<StepReason, string>> = {
   doubted: 'it is missing only from a partial or suspect response',
   budget: 'more nodes would be removed at once than the budget allows',
   limit: 'more nodes are missing than the limit allows, so none of them is removed',
-  policy: 'the policy does not allow it',
+  policy: 'the policy has disconnect: never, or reconnect: false',
   disputed: 'its own agent or another controller disagrees with its removal',
   not_chosen: 'the partial mesh needs no direct connection to it',
 }
@@ -63,7 +64,13 @@ export function describeGroup({ formed, nodes, connected }: GroupReport): string
 
 const SELF_UNLISTED = {
   code: 'not_listed',
-  message: 'No source lists this node any more. If that lasts, it is removed like any other node.',
+  message: `No source lists this node any more. ${DELISTED_ADVICE}`,
+}
+
+interface NotableNodes extends Partial<UnexpectedNodes> {
+  readonly unsynced?: readonly string[] | undefined
+  readonly delisted?: readonly string[] | undefined
+  readonly selfUnlisted?: boolean | undefined
 }
 
 /** Describes each kind of unexpected node in one warning, for `status`, `doctor` and the page. */
@@ -71,9 +78,11 @@ export function describeUnexpectedNodes({
   unlisted = [],
   hidden = [],
   unsynced = [],
+  delisted = [],
   selfUnlisted = false,
-}: Partial<UnexpectedNodes> & { unsynced?: readonly string[] | undefined; selfUnlisted?: boolean } = {}): ErrorInfo[] {
+}: NotableNodes = {}): ErrorInfo[] {
   const warnings = [
+    describeDelisted(delisted),
     {
       code: 'not_listed',
       nodes: unlisted,

@@ -45,6 +45,8 @@ export interface AgentStatus {
   hidden?: readonly NodeName[]
   /** Connected nodes whose `global:sync` hangs. Absent if there are none. */
   unsynced?: readonly NodeName[]
+  /** Connected peers that the sources no longer list, and that `disconnect: never` keeps. Absent if there are none. */
+  delisted?: readonly NodeName[]
   /** A source listed this node earlier, and none does any more. */
   selfUnlisted?: true
   /** The last events, the newest first. */
@@ -53,7 +55,7 @@ export interface AgentStatus {
 
 /** Renders the status of an agent. */
 export function statusOf(snapshot: Snapshot, events: readonly RecentEvent[]): AgentStatus {
-  const { at, self, role, plan, error, causes, peers, unnamed, unlisted, hidden, unsynced } = snapshot
+  const { at, self, role, plan, error, causes, peers, unnamed, unlisted, hidden, unsynced, delisted } = snapshot
   const groups = plan?.groups ?? []
   return {
     at,
@@ -72,6 +74,7 @@ export function statusOf(snapshot: Snapshot, events: readonly RecentEvent[]): Ag
     ...(unlisted.length > 0 && { unlisted }),
     ...(hidden.length > 0 && { hidden }),
     ...(unsynced.length > 0 && { unsynced }),
+    ...(delisted.length > 0 && { delisted }),
     ...(snapshot.isSelfUnlisted && { selfUnlisted: true }),
     events,
   }

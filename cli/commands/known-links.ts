@@ -27,6 +27,8 @@ export interface KnownLinks {
   readonly failures?: ReadonlyMap<NodeName, FailedDial>
   /** Visible nodes in a controller's cluster that no source lists. */
   readonly unlisted?: readonly NodeName[]
+  /** Peers that stay connected although the sources have stopped listing them. */
+  readonly delisted?: readonly NodeName[]
   /** Whether the sources have stopped listing this node. */
   readonly selfUnlisted?: boolean
 }

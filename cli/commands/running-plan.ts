@@ -36,13 +36,13 @@ export async function queryAgent(location: AgentLocation): Promise<RunningAgent 
       error ? [[node, { error, reach: reachOf(error) }] as const] : [],
     ),
   )
-  const unexpected = { unlisted: status.unlisted ?? [], selfUnlisted: status.selfUnlisted ?? false }
+  const { unlisted = [], delisted = [], selfUnlisted = false } = status
   return {
     plan,
     stateBeforeEdit: plan.state,
     peers: status.peers,
     unnamed: status.unnamed,
-    known: { links: plan.links, by: 'its agent says', failures, ...unexpected },
+    known: { links: plan.links, by: 'its agent says', failures, unlisted, delisted, selfUnlisted },
   }
 }
 

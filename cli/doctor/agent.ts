@@ -56,7 +56,7 @@ export async function checkAgent(
 
 /** What the agent says about its connections. The later checks cover only listed nodes, so they would miss pending removals. */
 function describeCluster(running: AgentStatus): CheckResult[] {
-  const { at, error, topologies, peers } = running
+  const { at, error, topologies, peers, unsynced, delisted, selfUnlisted } = running
   if (error !== undefined) return []
   const formed = Object.entries(topologies).flatMap(([topology, report]) => {
     if (!report.formed) return []
@@ -71,9 +71,7 @@ function describeCluster(running: AgentStatus): CheckResult[] {
   return [
     ...formed,
     ...removals,
-    ...describeUnexpectedNodes({ unsynced: running.unsynced, selfUnlisted: running.selfUnlisted === true }).map(
-      ({ message, code }) => warned(message, code),
-    ),
+    ...describeUnexpectedNodes({ unsynced, delisted, selfUnlisted }).map(({ message, code }) => warned(message, code)),
   ]
 }
 

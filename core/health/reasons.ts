@@ -17,6 +17,7 @@ export interface HealthReason {
     | 'not_joined'
     | 'not_synced'
     | 'not_listed'
+    | 'delisted'
     | 'outside_hosts'
     | 'no_members'
     | 'too_few_members'

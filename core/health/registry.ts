@@ -1,13 +1,15 @@
 // What a registry adds to the health of its members. It concerns the whole topology, whatever its groups are.
 import { listNames } from '../common/excerpt.ts'
 import type { NodeName } from '../model/node-name.ts'
+import { findDelisted, withRemarks } from './delisted.ts'
 import type { HealthInput } from './evidence.ts'
 import type { Health } from './health.ts'
 import type { HealthReason } from './reasons.ts'
 
 const EXPIRED = 'Such a node has died, or cannot reach the function.'
 // The peers of a node that hangs or has lost its host keep their connection for `net_ticktime`.
-const CONNECTED = 'If that lasts for minutes, check that such a node can reach the function, and its token.'
+const CONNECTED =
+  'If that lasts for minutes, stop such a node, or check its token and that it can reach the function. rollcall disconnects it only with policy.disconnect: absent.'
 
 /**
  * The health while the last write to the registry's store has failed, with this message. The members may all be
@@ -26,22 +28,18 @@ export function withStoreFailure(health: Health, failure: string | undefined): H
  * members are still connected to. The status stays, because the cluster may be meant to go on without them.
  */
 export function withExpiredNodes(health: Health, recent: readonly NodeName[], input: HealthInput): Health {
-  // Until the list is complete, the node may only have yet to register again.
-  const current = input.outcome === 'complete' ? health.members.filter(({ report }) => report && !report.outdated) : []
-  const delisted = new Set(current.flatMap(({ node }) => input.reportOf(node)?.report.delisted ?? []))
+  const delisted = new Set(findDelisted(health, input))
   const candidates = new Set([...recent, ...delisted])
   if (candidates.size === 0) return health
   const members = new Set(health.members.map(({ node }) => node))
   const expired = [...candidates].filter((node) => !members.has(node)).sort()
   if (expired.length === 0) return health
-  const remarks = describeExpired(expired, delisted)
-  if (health.status !== 'connected') return { ...health, reasons: [...health.reasons, ...remarks], expired }
-  return { ...health, message: [health, ...remarks].map(({ message }) => message).join(' '), expired }
+  return { ...withRemarks(health, describeExpired(expired, delisted)), expired }
 }
 
 function describeExpired(expired: readonly NodeName[], delisted: ReadonlySet<NodeName>): HealthReason[] {
   const { connected = [], gone = [] } = Object.groupBy(expired, (node) => (delisted.has(node) ? 'connected' : 'gone'))
-  const reasons: HealthReason[] = [
+  return [
     { code: 'lease_expired', message: `Expired without having left: ${listNames(gone)}. ${EXPIRED}`, nodes: gone },
     {
       code: 'connected_without_lease',
@@ -49,5 +47,4 @@ function describeExpired(expired: readonly NodeName[], delisted: ReadonlySet<Nod
       nodes: connected,
     },
   ]
-  return reasons.filter(({ nodes }) => nodes.length > 0)
 }

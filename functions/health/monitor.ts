@@ -1,5 +1,6 @@
 // The health of each topology, as this instance knows it. The route, the page, the metrics and the log all read it
 // here. The monitor queries no source or store, and no plan depends on a report.
+import { withDelistedNodes } from '../../core/health/delisted.ts'
 import { deriveGroupedHealth } from '../../core/health/groups.ts'
 import { type Health, deriveHealth } from '../../core/health/health.ts'
 import { withExpiredNodes, withStoreFailure } from '../../core/health/registry.ts'
@@ -57,7 +58,7 @@ export function createHealthMonitor({ registryOf, now, log, warns, saved }: Moni
     const input = healthInputOf(cache, { registry, kept: reportsOf(cache) }, now())
     const derive = cache.config.groupBy ? deriveGroupedHealth : deriveHealth
     const health = derive(input)
-    if (registry === undefined) return health
+    if (registry === undefined) return withDelistedNodes(health, input)
     return withExpiredNodes(withStoreFailure(health, registry.writeFailure()), registry.recentlyExpired(), input)
   }
 

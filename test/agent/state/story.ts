@@ -14,6 +14,7 @@
 //   > 2m                                    Time passes. The last line counts the rounds, and says what is connected and whether the agent is ready.
 //   > peers                                 The peers that are not simply connected, as `status` has them.
 //   > delisted                              The peers that the report for a discovery function calls delisted.
+//   > remarks                               What `status` says about unexpected nodes.
 //   > verdicts                              What `status` and `once` conclude.
 import { healthReportOf } from '../../../agent/state/health-report.ts'
 import { roleOf } from '../../../agent/state/role.ts'
@@ -22,6 +23,8 @@ import { describeCause } from '../../../agent/state/ready.ts'
 import { createState, factsOf } from '../../../agent/state/state.ts'
 import { step } from '../../../agent/state/step.ts'
 import { healthOf, whyRoundFailed } from '../../../agent/state/verdicts.ts'
+import { describeUnexpectedNodes } from '../../../agent/status/sentences.ts'
+import { statusOf } from '../../../agent/status/status.ts'
 import { AnyCodeError } from '../../../core/common/error.ts'
 import { plan } from '../../../core/plan/plan.ts'
 import { parseDuration } from '../../../core/schema/duration.ts'
@@ -178,6 +181,7 @@ function startAgent(words: readonly string[]) {
     const snapshot = () => snapshotOf(factsOf(state, context()))
     if (command === 'peers') return describePeers(snapshot())
     if (command === 'delisted') return describeDelisted(healthReportOf('web', { snapshot: snapshot(), state, config }))
+    if (command === 'remarks') return describeRemarks(snapshot())
     if (command === 'verdicts') return describeVerdicts(snapshot())
     const ms = parseDuration(command)
     happened = []
@@ -225,6 +229,11 @@ function describeHappenings(happened: readonly Happening[]): string[] {
 
 function describeDelisted({ delisted = [] }): string[] {
   return [delisted.map(short).join(' ') || 'none']
+}
+
+function describeRemarks(snapshot): string[] {
+  const remarks = describeUnexpectedNodes(statusOf(snapshot, [])).map(({ code, message }) => `${code}: ${message}`)
+  return remarks.length > 0 ? remarks : ['none']
 }
 
 function describeVerdicts(snapshot): string[] {

@@ -52,6 +52,27 @@ function start(options: Parameters<typeof setUp>[0] = {}) {
   }
 }
 
+for (const groupBy of [undefined, 'basename']) {
+  it(`a delisted node that stays connected is a remark, for as long as it is reported (groupBy: ${groupBy})`, async () => {
+    const topologies = topologiesOf({ web: { sources: [{ static: { nodes: NODES } }], groupBy } })
+    const { run, send, health, text } = start({ ...STATIC, topologies })
+    await run(40, WHOLE)
+    // The reports may be behind the list, so a member is not named.
+    await send(A, { ...reportOf(A, NODES), delisted: [B, 'app@n4'] })
+    const { status, message, reasons, expired } = await health()
+    assert.deepEqual([status, reasons, expired], ['connected', [], undefined])
+    assert.match(message, /each other\. Still connected, but no longer listed: app@n4\. .*policy\.disconnect: absent/)
+    assert.ok((await text('/')).includes(message))
+
+    await run(40, WRONG_COOKIE)
+    await send(A, { ...reportOf(A, NODES, WRONG_COOKIE), delisted: ['app@n4'] })
+    const codes = async () => (await health()).reasons.map(({ code }) => code)
+    assert.deepEqual(await codes(), ['node_out', 'delisted'])
+    await run(5, WRONG_COOKIE)
+    assert.deepEqual(await codes(), ['node_out'])
+  })
+}
+
 for (const [carrier, options] of Object.entries({ renewals: {}, 'plan requests': STATIC })) {
   describe(`reports in ${carrier}`, () => {
     it("do not replace a newer one, unless the node's clock was set back", async () => {
