@@ -22,9 +22,9 @@ topologies:
 
       # Run any program that prints node names:
       # - exec: { command: [./list-nodes.sh] }
-    policy:
-      disconnect: absent # disconnect nodes that are missing from the sources for `grace`; never = only connect
-      grace: 1m
+
+    # Also disconnect a running node once the sources have lacked it for `grace`, as libcluster does:
+    # policy: { disconnect: absent, grace: 1m }
 
 # The next three sections are for the agent. The usual way to run it is as a controller: one process that connects all nodes to each other.
 # The alternative is a sidecar beside each node (mode: sidecar).

@@ -1,12 +1,13 @@
 // Opens the resources of an agent, runs its rounds, and closes them again. agent.ts adds what only a daemon has.
 import { type Config, controllerOf, isController, nameRuleOf } from '../core/config/config.ts'
+import { withRemovalByDefault } from '../core/config/default-disconnect.ts'
 import { RollcallError } from '../core/common/error.ts'
 import type { NodeName } from '../core/model/node-name.ts'
 import { plan } from '../core/plan/plan.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { guardLog, requireClock } from '../runtime/guards.ts'
 import type { Log } from '../runtime/log.ts'
-import { driverOf } from './distributions/adapter.ts'
+import { driverOf, isDriver } from './distributions/adapter.ts'
 import { DISCOVER_TIMEOUT_MS, discover, type Discovery } from './run/discover.ts'
 import { createEvents, type Events } from './run/events.ts'
 import { createLog } from './run/log.ts'
@@ -47,7 +48,8 @@ export interface AgentLoop {
 
 /** Creates the loop of an agent. It does nothing before `open` or `discover`. */
 export function assembleLoop(initial: Config, seams: HostSeams): AgentLoop {
-  let config = initial
+  const isCustom = seams.distribution !== undefined && !isDriver(seams.distribution)
+  let config = isCustom ? withRemovalByDefault(initial) : initial
   const clock = requireClock(seams.clock)
   const given = seams.driver ?? (seams.distribution && driverOf(seams.distribution))
   const role = roleOf(given === undefined ? isController(config) : given.kind === 'cluster')

@@ -12,7 +12,10 @@ import type { StatusView } from './status/view.ts'
 export interface AgentSeams {
   /** Receives the log lines. @default a log on stderr, at the level of the config */
   log?: Log
-  /** Lists, opens and closes the node's connections. @default the distribution in the config */
+  /**
+   * Lists, opens and closes the node's connections. With one of your own, `policy.disconnect` defaults to `absent`.
+   * @default the distribution in the config
+   */
   distribution?: Distribution
   /** Loads the code of a configured source. @default the built-in source of that kind */
   loadSource?: (source: SourceConfig) => Promise<Source<unknown>>

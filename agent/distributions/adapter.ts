@@ -9,7 +9,8 @@ export function driverOf(distribution: Distribution | NodeDriver): NodeDriver {
   return isDriver(distribution) ? distribution : adapt(distribution)
 }
 
-function isDriver(given: Distribution | NodeDriver): given is NodeDriver {
+/** Whether a distribution is one of rollcall's own. */
+export function isDriver(given: Distribution | NodeDriver): given is NodeDriver {
   return 'kind' in given && given.kind === 'node' && 'report' in given
 }
 

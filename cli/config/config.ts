@@ -69,8 +69,18 @@ export function resolveConfig(
   // Gives the values of variables their types.
   parseTyped(configSchema, given, raw)
   const { $schema: _editors, ...shown } = given
-  const whole = withDefaults({ ...shown, ...(node !== undefined && { node }) }, configJsonSchema()) as PlainMap
+  const filled = withDefaults({ ...shown, ...(node !== undefined && { node }) }, configJsonSchema()) as PlainMap
+  const whole = withDisconnect(filled, config)
   return hideSecrets(isController(config) ? forController(whole, config) : whole, [])
+}
+
+/** Fills in `policy.disconnect`. Its default depends on other options, so the JSON Schema has none. */
+function withDisconnect(whole: PlainMap, config: Config): PlainMap {
+  const topologies = Object.entries(whole['topologies'] as Record<string, { policy: PlainMap }>).map(([name, each]) => {
+    const disconnect = config.topologies[name]?.policy.disconnect
+    return [name, { ...each, policy: { disconnect, ...each.policy } }]
+  })
+  return { ...whole, topologies: Object.fromEntries(topologies) }
 }
 
 /** The config without the policy options that a controller ignores, and with its effective dial timeout. */

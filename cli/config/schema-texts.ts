@@ -69,7 +69,8 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'topologies.alert':
     'Turns on the Prometheus alert and the Lambda alarm for a cluster that has not been connected for 5 minutes. Every node must send health reports. Discovery functions only. Default: false.',
   'topologies.policy': 'When nodes are connected and disconnected.',
-  'topologies.policy.disconnect': 'absent: disconnect nodes that stay missing from the sources. never: only connect.',
+  'topologies.policy.disconnect':
+    'absent: disconnect running nodes that stay missing from the sources, as libcluster does. never: only stop dialling them. Default: never, but absent for a partial mesh or with your own disconnect.',
   'topologies.policy.grace':
     'How long a node must be missing before removal. At least 3 intervals or TTLs, so 3m with a TTL of 60 s. A duration.',
   'topologies.policy.misses':
@@ -81,7 +82,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'topologies.policy.confirm':
     'The longer removal delay, beyond `budget` and in clusters of two or three. At least 10 intervals or TTLs. A duration.',
   'topologies.policy.stale': "How long a failing source's last list is still dialled and served. A duration.",
-  'topologies.policy.drain': 'How long a leaving node keeps its connection. A duration.',
+  'topologies.policy.drain': 'With disconnect: absent, how long a leaving node keeps its connection. A duration.',
   'topologies.policy.dialsPerRound': 'The maximum number of concurrent dials. A controller has no limit.',
   'topologies.policy.dialTimeout':
     'The dial timeout. A controller raises it to at least 1m. A duration of at least 100ms.',

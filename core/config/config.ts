@@ -5,6 +5,7 @@ import * as z from 'zod/mini'
 import { configError, describeGot, ruleError, unknownName, valueAt } from '../schema/errors.ts'
 import { controllerTopology, rejectBasenamePattern, checkControllerSource } from './controller.ts'
 import { controlPathOf, MAX_CONTROL_BYTES } from './control-path.ts'
+import { withRemovalByDefault } from './default-disconnect.ts'
 import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
 import { locatedError } from './text/error-position.ts'
 import { nearest } from '../schema/did-you-mean.ts'
@@ -199,7 +200,8 @@ export function parseConfig(raw: RawConfig, origin: ConfigOrigin = INLINE): Conf
   try {
     const values = { ...origin, raw, given: interpolate(raw, origin) }
     requireUsable(values)
-    const config = buildConfig(raw, values.given, origin)
+    const built = buildConfig(raw, values.given, origin)
+    const config = hasCustomDisconnect(built) ? withRemovalByDefault(built) : built
     const warn = warnIn(raw, origin.file)
     const warnings = [
       ...durationWarnings(configSchema, raw, warn),
@@ -261,6 +263,11 @@ function buildConfig(raw: unknown, interpolated: unknown, origin: ConfigOrigin):
   if (allow === undefined) return { ...rest, topologies: configs }
   const narrowed = Object.entries(configs).map(([topology, each]) => [topology, { ...each, allow }])
   return { ...rest, topologies: Object.fromEntries(narrowed) }
+}
+
+function hasCustomDisconnect({ distribution }: Config): boolean {
+  if (distribution === undefined) return false
+  return 'exec' in distribution || distribution.beam.disconnect !== undefined
 }
 
 /** Whether the agent is a controller: it connects all nodes to each other, and is not one of them. */

@@ -15,8 +15,9 @@ import { intervalSchema } from '../schema/duration.ts'
 import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
 import { parseTyped } from './text/coerce.ts'
 import type { MeshShape } from '../model/mesh-shape.ts'
-import { defaultPolicy, type Policy } from '../model/policy.ts'
+import type { Policy } from '../model/policy.ts'
 import { requirePlainLists } from './node-lists.ts'
+import { resolvePolicy } from './default-disconnect.ts'
 import { policySchema } from './policy-schema.ts'
 import { text } from '../schema/fields.ts'
 import { dnsOptionsSchema } from '../sources/dns.ts'
@@ -49,6 +50,8 @@ export interface TopologyConfig extends Dialable {
   followsTtl?: boolean
   sources: SourceConfig[]
   policy: Policy
+  /** Whether `policy.disconnect` is `never` only because the config does not set it. @default false */
+  isDefaultDisconnect?: boolean
   /** Which members a node connects to. @default 'full' */
   mesh?: MeshShape | undefined
   /** With `basename`, the nodes that share a name before the `@` form a cluster of their own. @default no groups */
@@ -167,7 +170,7 @@ export function sharedConfigShape(
     interval: z._default(intervalSchema, 5_000),
     sources: z.array(sourceSchema),
     hosts: z.optional(z.array(hostEntry).check(z.minLength(1))),
-    policy: z._default(policySchema, { ...defaultPolicy }),
+    policy: z.prefault(policySchema, {}),
     mesh: z.optional(meshSchema),
     groupBy: z.optional(z.enum(['basename'])),
     alert: z.optional(z.boolean()),
@@ -234,7 +237,7 @@ export function topologyConfigs(
         intervalMs: interval,
         sources: sourceConfigs(sources, { file, topology, schemas }),
         ...(hosts && { hosts }),
-        policy,
+        ...resolvePolicy(policy, mesh),
         ...(mesh && { mesh }),
         ...(groupBy && { groupBy }),
         ...(alert && { alert }),

@@ -6,9 +6,12 @@ const count = z.int().check(z.minimum(1))
 const fraction = z.number().check(z.minimum(0), z.maximum(1))
 const from100ms = durationFrom('100ms')
 
-/** The schema of `policy` in a config, with the defaults. {@link Policy} explains each field. */
+/**
+ * The schema of `policy` in a config, with the defaults. {@link Policy} explains each field. The default of
+ * `disconnect` depends on other options: see default-disconnect.ts.
+ */
 export const policySchema = z.strictObject({
-  disconnect: z._default(z.enum(['absent', 'never']), defaultPolicy.disconnect),
+  disconnect: z.optional(z.enum(['absent', 'never'])),
   grace: z._default(durationSchema, defaultPolicy.grace),
   misses: z._default(count, defaultPolicy.misses),
   budget: z._default(fraction, defaultPolicy.budget),

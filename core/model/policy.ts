@@ -4,7 +4,8 @@
 /** The rules of a topology for connecting and disconnecting. Durations are in ms. */
 export interface Policy {
   /**
-   * `absent` disconnects nodes that stay missing from the sources; `never` only connects.
+   * `absent` disconnects nodes that stay missing from the sources; `never` only stops dialling them. A config has its
+   * own default, which is usually `never`.
    * @default 'absent'
    */
   disconnect: 'absent' | 'never'
@@ -89,7 +90,7 @@ export interface Policy {
 }
 
 /**
- * The policy of a topology whose config has none.
+ * The default rules for `plan`. A config has the same defaults, except for `disconnect`.
  *
  * @example
  * const policy = { ...defaultPolicy, grace: 120_000 }

@@ -67,7 +67,10 @@ for (const [given, lookups, title] of [
 }
 
 test('with faster lookups, a missing node still stays for three default intervals', async (t) => {
-  const { clock, zone, distribution } = await control(t, { ttls: [0], topology: { policy: { grace: '1s' } } })
+  const { clock, zone, distribution } = await control(t, {
+    ttls: [0],
+    topology: { policy: { disconnect: 'absent', grace: '1s' } },
+  })
   zone.addresses = ADDRESSES.slice(0, -1)
   await clock.advance(15_000)
   assert.equal((await distribution.list()).length, 5)

@@ -83,7 +83,10 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     const guide = await readFile(join(root, 'docs/guides/scheduled.md'), 'utf8')
     const page = sectionOf(guide, 'A cron job per node')
     const [, register] = /add `(register: .*?)` to/.exec(page)
-    const config = blocks(page, 'yaml')[0].replace(/(- function: .*) \}/, `$1, ${register} }`)
+    const [, policy] = /add `(policy: .*?)` to/.exec(page)
+    const config = blocks(page, 'yaml')[0]
+      .replace(/(- function: .*) \}/, `$1, ${register} }`)
+      .replace(/^( +)sources:/m, `$1${policy}\n$&`)
     const programs = await mkdtemp(join(directory, 'programs-'))
     const { url, token, check, stop } = await deployFunction(t, page)
     const cluster = await openCluster(t)

@@ -20,7 +20,10 @@ async function setUp(t: TestContext, mesh: Partial<Distribution> = {}, node: Nod
   const directory = await mkdtemp(join(tmpdir(), 'rollcall-plan-'))
   const [file, state] = [join(directory, 'rollcall.yaml'), join(directory, 'state.json')]
   const base = { node: SELF, agent: { control: join(directory, 'control.sock'), state } }
-  const topologyOf = (nodes: readonly string[]) => ({ sources: [{ static: { nodes } }] })
+  const topologyOf = (nodes: readonly string[]) => ({
+    sources: [{ static: { nodes } }],
+    policy: { disconnect: 'absent' },
+  })
   const clock = createManualClock()
   let listed: string[] = ALL
   const agent = createAgent(parseConfig({ ...base, topologies: { web: topologyOf(ALL) } }, { file, env: {} }), {

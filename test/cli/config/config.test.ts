@@ -9,6 +9,12 @@ const distribution = { beam: { cookie: '${COOKIE}', epmd: { port: '${PORT}' } } 
 const sources = [{ dns: { query: '${QUERY}', basename: 'app' } }, 'none']
 const env = { COOKIE: 'canary', PORT: '4370', QUERY: 'web.internal', RELEASE_NODE: 'app@10.0.0.5' }
 
+/** The topologies of a config, whether their options are defaults or written out. */
+function meaningOf(raw: unknown): object[] {
+  const { topologies } = parseConfig(raw, { file, env })
+  return Object.entries(topologies).map(([name, { isDefaultDisconnect: _origin, ...topology }]) => [name, topology])
+}
+
 test('the effective config has every default and the values of variables, and no secret', () => {
   const raw = { $schema: './s.json', distribution, topologies: { 'token-shop': { sources } } }
   const shown = resolveConfig(raw, { file, env })
@@ -26,8 +32,7 @@ test('the effective config has every default and the values of variables, and no
     sources: [{ dns: { query: 'web.internal', basename: 'app', timeout: '5s' } }, 'none'],
   })
   // It is a config again, with the same meaning.
-  const [before, after] = [raw, shown].map((each) => parseConfig(each, { file, env }).topologies)
-  assert.deepEqual(after, before)
+  assert.deepEqual(meaningOf(shown), meaningOf(raw))
 })
 
 test('the effective config of a controller has the rules that it uses', () => {
@@ -36,8 +41,14 @@ test('the effective config of a controller has the rules that it uses', () => {
   const shown = resolveConfig(raw, { file, env }) as { topologies: { web: { policy: Record<string, unknown> } } }
   const { policy } = shown.topologies.web
   assert.deepEqual([policy['dialTimeout'], policy['dialsPerRound'], policy['readiness']], ['60s', undefined, undefined])
-  const [before, after] = [raw, shown].map((each) => parseConfig(each, { file, env }).topologies)
-  assert.deepEqual(after, before)
+  assert.deepEqual(meaningOf(shown), meaningOf(raw))
+})
+
+test("the effective config has each topology's own default of disconnect", () => {
+  const topologies = { full: { sources }, partial: { sources, mesh: { degree: 4 } } }
+  const shown = resolveConfig({ topologies }, { file, env }) as ReturnType<typeof parseConfig>
+  const values = Object.values(shown.topologies).map(({ policy }) => policy.disconnect)
+  assert.deepEqual(values, ['never', 'absent'])
 })
 
 test('the effective config hides the secrets of a plugin, also those in a URL', () => {

@@ -48,12 +48,35 @@ describe('a config', () => {
               takesBasename: true,
             },
           ],
-          policy: { ...defaultPolicy, grace: 120_000 },
+          policy: { ...defaultPolicy, disconnect: 'never', grace: 120_000 },
+          isDefaultDisconnect: true,
         },
       },
       agent: { leaveOnExit: false },
       log: { level: 'info' },
     })
+  })
+
+  it('disconnects by default only in a partial mesh, or if it supplies the way to disconnect', () => {
+    const beam = (more: object) => ({ beam: { cookie: COOKIE, ...more } })
+    const exec = { connect: ['up'], disconnect: ['down'], list: ['ls'] }
+    const cases = [
+      ['never', {}, undefined],
+      ['never', { mesh: 'full', policy: { grace: '2m' } }, beam({})],
+      ['never', {}, beam({ mode: 'controller' })],
+      ['never', {}, beam({ mode: 'member' })],
+      ['never', {}, beam({ connect: ['mesh', 'join'] })],
+      ['absent', { mesh: { degree: 4 } }, beam({})],
+      ['absent', { mesh: { to: 'api@*' } }, undefined],
+      ['absent', {}, beam({ disconnect: ['mesh', 'part'] })],
+      ['absent', {}, { exec }],
+    ] as const
+    for (const [expected, web, distribution] of cases) {
+      const disconnectOf = (more = {}) =>
+        parse({ ...topology({ ...web, ...more }), distribution }).topologies.web.policy.disconnect
+      assert.equal(disconnectOf(), expected, JSON.stringify([web, distribution]))
+      for (const disconnect of ['absent', 'never']) assert.equal(disconnectOf({ policy: { disconnect } }), disconnect)
+    }
   })
 
   it('accepts durations like 250ms, 5s, 2m or 1h, and never as 0', () => {

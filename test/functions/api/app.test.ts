@@ -33,7 +33,7 @@ function setUp(options: Partial<AppOptions> & { patience?: number } = {}) {
   const scripted = createScripted(complete('a@h', 'b@h'))
   const sources = [{ static: { nodes: [] } }]
   const app = buildApp({
-    topologies: topologiesOf({ web: { sources }, secretplan: { sources } }),
+    topologies: topologiesOf({ web: { sources, policy: { disconnect: 'absent' } }, secretplan: { sources } }),
     auth: 'none',
     loaders: { static: async () => scripted.source },
     routes: { '/openapi.json': description },

@@ -19,7 +19,7 @@ function setUp(name = 'static', longPoll?: AbortSignal) {
   const clock = createClock()
   const scripted = createScripted(complete('a@h', { node: 'b@h', status: 'leaving', id: 'i-1\nmember x@h up' }))
   const app = buildApp({
-    topologies: topologiesOf({ web: { sources: [{ static: { name, nodes: [] } }] } }),
+    topologies: topologiesOf({ web: { sources: [{ static: { name, nodes: [] } }], policy: { disconnect: 'absent' } } }),
     auth: 'none',
     loaders: { static: async () => scripted.source },
     longPoll,

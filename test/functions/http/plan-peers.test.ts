@@ -86,7 +86,7 @@ describe('the peers of a text plan', () => {
     { keyword: 'leave', listed: OTHERS, remaining: [] },
   ]) {
     it(`stay while a node is missing, until the plan says ${keyword}`, async () => {
-      const { plan, say } = setUp()
+      const { plan, say } = setUp({ policy: { disconnect: 'absent' } })
       let last = await plan(OTHERS)
       say(complete(...listed))
       for (let round = 0; round < 100 && last.wordsOf(keyword) === undefined; round++) {
@@ -97,8 +97,20 @@ describe('the peers of a text plan', () => {
     })
   }
 
+  it('lose a delisted node after the delay, although it stays connected by default, and the caller rests', async () => {
+    const { plan, say } = setUp()
+    let last = await plan(OTHERS)
+    say(complete('a@h', 'b@h', 'c@h', 'd@h'))
+    for (let round = 0; round < 100; round++) {
+      last = await plan(OTHERS)
+      assert.equal(last.wordsOf('disconnect'), undefined)
+    }
+    assert.deepEqual(last.peers, ['b@h', 'c@h', 'd@h'])
+    assert.ok(last.wordsOf('rest'))
+  })
+
   it('are none for a caller that is listed as leaving', async () => {
-    const { plan, say } = setUp({ policy: { drain: '1m' } })
+    const { plan, say } = setUp({ policy: { disconnect: 'absent', drain: '1m' } })
     say(complete({ node: 'a@h', status: 'leaving' }, ...OTHERS))
     const { peers, wordsOf } = await plan(['b@h'])
     assert.deepEqual([peers, wordsOf('leave')], [[], undefined])

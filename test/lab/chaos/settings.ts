@@ -3,8 +3,8 @@ import { policySchema } from '../../../core/config/policy-schema.ts'
 /** The interval of each source in ms, so that the mesh heals within seconds. */
 export const INTERVAL_MS = 1_000
 
-/** The shortest values that the interval allows. The other settings, for example `maxWait`, have their defaults. */
-export const GIVEN_POLICY = { grace: '5s', confirm: '20s' }
+/** Removal, with the shortest delays that the interval allows. The other settings have their defaults. */
+export const GIVEN_POLICY = { disconnect: 'absent', grace: '5s', confirm: '20s' }
 
 /** The complete policy of an agent with these settings. */
 export const POLICY = policySchema.parse(GIVEN_POLICY)

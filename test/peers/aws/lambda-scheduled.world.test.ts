@@ -37,7 +37,7 @@ describe('the controller in the runtime client of Lambda', {
   function startWith(source: object): Promise<LambdaHost> {
     const config = {
       distribution: { beam: { mode: 'controller', cookie: '${RELEASE_COOKIE}', epmd: { port: epmd.port } } },
-      topologies: { web: { sources: [source] } },
+      topologies: { web: { sources: [source], policy: { disconnect: 'absent' } } },
     }
     return startHandler(directory.path, {
       ROLLCALL_CONFIG: JSON.stringify(config),

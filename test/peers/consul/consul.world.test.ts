@@ -164,7 +164,7 @@ suite('The consul source beside a real Consul', { skip: missingPrograms('consul'
         web: {
           interval: '100ms',
           sources: [{ consul: { url: open.url, ...consul } }],
-          policy: { minPeers: 1, grace: '500ms', confirm: '1s' },
+          policy: { disconnect: 'absent', minPeers: 1, grace: '500ms', confirm: '1s' },
         },
       },
       agent: { listen },

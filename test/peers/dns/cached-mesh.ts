@@ -96,7 +96,11 @@ export async function startCachedMesh(options: CachedMeshOptions): Promise<Cache
       node: name,
       distribution: { beam: { mode: 'sidecar', cookie: COOKIE, port } },
       topologies: {
-        web: { interval: `${intervalMs}ms`, sources: [{ dns: { query: NAME, types: ['A'], server } }], policy },
+        web: {
+          interval: `${intervalMs}ms`,
+          sources: [{ dns: { query: NAME, types: ['A'], server } }],
+          policy: { disconnect: 'absent', ...policy },
+        },
       },
       agent: { listen },
       log: { level: 'debug' },

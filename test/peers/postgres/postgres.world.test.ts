@@ -314,7 +314,7 @@ suite('The postgres source beside a real PostgreSQL', { skip, timeout: 600_000 }
           web: {
             interval: '100ms',
             sources: [{ postgres: { url, heartbeat: '100ms' } }],
-            policy: { grace: '500ms', confirm: '1s' },
+            policy: { disconnect: 'absent', grace: '500ms', confirm: '1s' },
           },
         },
       }

@@ -155,7 +155,9 @@ suite('The join at boot', { skip, timeout: 900_000 }, () => {
   test('joins a node whose host lost power, and does not hold the grace period of its earlier incarnation against it', async (t) => {
     const lab = await openBootLab(t)
     // In a cluster of three, the plan keeps a missing node for `confirm`.
-    const controller = await lab.control({ topology: { policy: { grace: '2s', confirm: '10m' } } })
+    const controller = await lab.control({
+      topology: { policy: { disconnect: 'absent', grace: '2s', confirm: '10m' } },
+    })
     const members = [await lab.boot(1), await lab.boot(2)]
     const earlier = await lab.boot(3)
     // The other name only shows that the controller has read the response without the earlier one.

@@ -20,7 +20,7 @@ const ROOT = join(import.meta.dirname, '../../../..')
 const COOKIE = 'cron'
 const NODES = ['a@127.0.0.1', 'b@127.0.0.1', 'c@127.0.0.1']
 // A node that a source stops listing is removed at the next run.
-const FAST_REMOVAL = { misses: 1, grace: '1ms', confirm: '1ms', limit: 1 }
+const FAST_REMOVAL = { disconnect: 'absent', misses: 1, grace: '1ms', confirm: '1ms', limit: 1 }
 // What the `rpc` of a release does.
 const RELEASE = `#!/bin/sh
 [ "$1" = rpc ] && exec elixir --hidden --name "rpc-$$@127.0.0.1" --cookie ${COOKIE} --rpc-eval "$SELF" "$2"`

@@ -45,7 +45,7 @@ for (const { agent: kind, head, connected, count } of [
         list: ALL.join('\n'),
         'rollcall.yaml': `${head === '' ? `node: ${A}` : ''}
 distribution: { beam: { ${head}cookie: ${COOKIE} } }
-topologies: { web: { interval: 200ms, policy: { grace: 1h }, sources: [{ exec: { command: [cat, list] } }] } }
+topologies: { web: { interval: 200ms, policy: { disconnect: absent, grace: 1h }, sources: [{ exec: { command: [cat, list] } }] } }
 agent: { listen: "127.0.0.1:${port}", state: state.json }`,
       })
       peers = await Promise.all(

@@ -12,7 +12,7 @@ import { type Lab, labSuite, logOf, openLab, PATIENT, startAlone, statusOf, unti
 import { loadChanged, lossesOf, sharedModule } from './erlang-client.ts'
 import { stubPlan } from './stub-plan.ts'
 
-const SHORT_DRAIN = { web: { interval: '1s', policy: { drain: '2s' } } }
+const SHORT_DRAIN = { web: { interval: '1s', policy: { disconnect: 'absent', drain: '2s' } } }
 // Gets the result of each attempt to evict a node.
 const EVICTED = '{rollcall_report, evicted, 4}'
 

@@ -126,7 +126,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
 
   it('disconnects no node while the source behind the function fails, is empty, incomplete or malformed', async (t) => {
     upstream.say(QUERY, ALL)
-    const url = await serveWeb(t, dns(), { grace: '500ms' })
+    const url = await serveWeb(t, dns(), { disconnect: 'absent', grace: '500ms' })
     const peers = await startNodes(t, ALL)
     for (const peer of peers) await startClient(peer, `url => "${url}", topology => web`)
     await untilFullMesh(peers)
@@ -154,7 +154,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
   it('removes the one node that the sources no longer list, even one without a client, and brings it back', async (t) => {
     const last = '127.0.0.14'
     upstream.say(QUERY, [...ALL, last])
-    const url = await serveWeb(t, dns(), { grace: '300ms', confirm: '1s' })
+    const url = await serveWeb(t, dns(), { disconnect: 'absent', grace: '300ms', confirm: '1s' })
     const peers = await startNodes(t, [...ALL, last])
     const clients = peers.slice(0, 3)
     for (const peer of clients) await startClient(peer, `url => "${url}", topology => web`)

@@ -20,7 +20,7 @@ import {
 } from './client-lab.ts'
 import { loadChanged, lossesOf } from './erlang-client.ts'
 
-const FAST_REMOVAL = { interval: '200ms', policy: { grace: '1s', confirm: '2s' } }
+const FAST_REMOVAL = { interval: '200ms', policy: { disconnect: 'absent', grace: '1s', confirm: '2s' } }
 
 function tokenEntry(name: string, verbs = ['read', 'plan', 'register']) {
   return { name, sha256: createHash('sha256').update(name).digest('hex'), verbs }

@@ -261,7 +261,7 @@ describe('between two renewals, a member', labSuite(otp), () => {
 describe('a removal that is not carried out', labSuite(otp), () => {
   it('is tried again without plans, and is a warning only then', async (t) => {
     const { lab, second, deploy, settled, untilRest } = await setUp(t)
-    deploy({ drain: '1s' })
+    deploy({ disconnect: 'absent', drain: '1s' })
     const [one] = await settled([1])
     await loadChanged(one, 'rollcall_leaving', ['EVICT_AGAIN, 60000', 'EVICT_AGAIN, 1000'])
     await one.evaluate('logger:set_module_level(rollcall_report, info)')
@@ -286,7 +286,7 @@ describe('a client that does not register', labSuite(otp), () => {
     const skip = client === 'released' && missingCommit()
     it(`long-polls after its node has left, and rejoins when that is listed again: ${client}`, { skip }, async (t) => {
       const { lab, second, deploy, requests } = await setUp(t, { hasRegistry: false })
-      deploy({ drain: '1s' }, { interval: '1s' })
+      deploy({ disconnect: 'absent', drain: '1s' }, { interval: '1s' })
       const [peer, node] = await Promise.all([lab.boot(1, { client: 'none' }), lab.boot(2, { client })])
       second.say(complete(peer.node, node.node))
       await lab.start(node, 'register => false')

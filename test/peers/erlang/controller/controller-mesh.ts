@@ -115,7 +115,7 @@ export async function openControlledMesh({ otp, epmd: given }: { otp: string; ep
         web: {
           interval: '500ms',
           sources: [{ exec: { command: ['cat', join(directory.path, list)] } }],
-          policy: { grace: '2s', confirm: '3s' },
+          policy: { disconnect: 'absent', grace: '2s', confirm: '3s' },
           ...topology,
         },
       },

@@ -103,7 +103,7 @@ test('a member whose first dial was closed is dialled again, marked as joined, a
 test('a node that was replaced while its source is suspect is in no report', options, async (t) => {
   const { mesh, startAll } = await openMesh(t)
   const [replaced, ...others] = await startAll()
-  const controller = await mesh.control({ topology: { policy: { confirm: '1h' } } })
+  const controller = await mesh.control({ topology: { policy: { disconnect: 'absent', confirm: '1h' } } })
   await controller.emits('nodeup', NAMES.length)
   await mesh.list(NAMES.slice(2))
   await controller.emits('guard_raised')

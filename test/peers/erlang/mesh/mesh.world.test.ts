@@ -78,7 +78,8 @@ topologies:
   web:
     interval: 1s
     sources: [ ${source ?? dns} ]
-    policy: { grace: 5s, confirm: 20s, budget: 1 } # the guard would make the repeated removals below wait for confirm
+    # With the default budget, the repeated removals below would wait for confirm.
+    policy: { disconnect: absent, grace: 5s, confirm: 20s, budget: 1 }
 agent: { listen: "${listen}" }
 `,
     )

@@ -73,7 +73,7 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
         web: {
           interval: '1s',
           sources: [{ exec: { command: ['cat', join(directory, 'nodes')] } }],
-          policy: { grace: '3s', budget: 0.5 },
+          policy: { disconnect: 'absent', grace: '3s', budget: 0.5 },
         },
       },
     }

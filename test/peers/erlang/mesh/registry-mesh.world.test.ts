@@ -170,7 +170,7 @@ topologies:
   web:
     interval: 500ms
     # Late renewals make the source flap, and a dead node is then forgotten only after confirm.
-    policy: { grace: 30s, confirm: 40s }
+    policy: { disconnect: absent, grace: 30s, confirm: 40s }
     sources: [ function: { url: "http://${HOST}:${functionPort}", register: { meta: { zone: a } }, timeout: 1s } ]
 agent: { listen: "${listen}" }
 `,

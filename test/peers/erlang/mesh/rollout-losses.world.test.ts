@@ -69,6 +69,7 @@ for (const otp of joinReleases) {
         topologies: {
           web: {
             interval: '1s',
+            policy: { disconnect: 'absent' },
             sources: [{ dns: { query: 'app.internal', server: `udp://${dns.address}:${dns.port}` } }],
           },
         },

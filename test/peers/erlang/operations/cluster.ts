@@ -19,7 +19,12 @@ export async function startNodes(t: TestContext, count: number, otp = defaultRel
 
 /** A topology with a static list, and with delays that no test waits for. */
 export function listing(nodes: readonly unknown[], policy: object = {}): ControllerOptions {
-  return { topology: { sources: [{ static: { nodes } }], policy: { grace: '1h', confirm: '1h', ...policy } } }
+  return {
+    topology: {
+      sources: [{ static: { nodes } }],
+      policy: { disconnect: 'absent', grace: '1h', confirm: '1h', ...policy },
+    },
+  }
 }
 
 export function sidecarOf({ node }: Pick<Peer, 'node'>, beam: object = {}): ControllerOptions {

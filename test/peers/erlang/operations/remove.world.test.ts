@@ -2,10 +2,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { until } from '../../../support/until.ts'
 import { type Controller, seen } from '../controller/controller-mesh.ts'
-import { listing, sidecarOf, skip, startNodes } from './cluster.ts'
+import { listing, sidecarOf, skip, startNodes, urlOf } from './cluster.ts'
 
 // Without the command, no node would ever be removed.
-const SLOW = { topology: { policy: { grace: '1h', confirm: '1h' } } }
+const SLOW = { topology: { policy: { disconnect: 'absent', grace: '1h', confirm: '1h' } } }
 
 async function membersOf(controller: Controller): Promise<string[]> {
   return JSON.parse((await controller.run('status', '--json')).stdout).peers.map(({ node }) => node)
@@ -82,4 +82,27 @@ test('remove takes out a node that was delisted before the controller started', 
   await until('the controller to let go', async () => (await nodes[2].evaluate('nodes(connected)')) === '[]')
   await mesh.untilFullMesh(nodes.slice(0, 2))
   assert.deepEqual(await seen(nodes), ['{0,1,0}', '{0,1,0}', '{0,2,0}'])
+})
+
+test('by default a delisted node stays, and the reports name it until remove takes it out', { skip }, async (t) => {
+  const { mesh, nodes, names } = await startNodes(t, 4)
+  const controller = await mesh.control({ agent: { listen: '127.0.0.1:0' }, topology: { policy: { grace: '1s' } } })
+  await controller.emits('nodeup', 4)
+  await seen(nodes)
+  await mesh.list(names.slice(0, 3))
+  await controller.emits('member_absent')
+
+  const remark = /no longer listed: n4@127\.0\.0\.1\. .*policy\.disconnect: absent/
+  for (const command of ['status', 'doctor', 'plan']) {
+    const { code, stdout } = await controller.run(command)
+    assert.match(stdout, remark)
+    assert.doesNotMatch(stdout, /removal on hold/)
+    assert.equal(code, 0, stdout)
+  }
+  assert.match(await (await fetch(await urlOf(controller))).text(), remark)
+  assert.deepEqual(await seen(nodes), Array(4).fill('{0,0,0}'))
+
+  assert.equal((await controller.run('remove', names[3])).code, 0)
+  assert.equal(await nodes[3].evaluate('nodes()'), '[]')
+  assert.doesNotMatch((await controller.run('status')).stdout, remark)
 })
