@@ -8,7 +8,7 @@ import type { HealthDocument } from '../../core/api/documents.ts'
 import { deployLagMs } from '../../core/health/lag.ts'
 import { PENDING_DIALS } from '../peers/erlang/erlang.ts'
 import { until } from '../support/until.ts'
-import type { Cluster } from './lab/cluster.ts'
+import { type Cluster, TTL_S } from './lab/cluster.ts'
 import { connectionsOf, peersOf } from './lab/record.ts'
 import { addressOf, hostOf, nodeOf, ROLLCALL_HOST } from './lab/site.ts'
 import { MEMBERS_URL, type Report } from './setups.ts'
@@ -142,6 +142,17 @@ export function createChecks(cluster: Cluster) {
     mesh,
     rounds,
 
+    /** As `rounds`, for a delay of rollcall. Cron's runs are as far apart as a service's lookups. */
+    async spacedRounds(lookups: number): Promise<void> {
+      let count = 0
+      async function hasAll(): Promise<boolean> {
+        await rounds(1)
+        return ++count === lookups
+      }
+      const intervalMs = deployment.runJobs ? TTL_S * 1_000 : LOOKUP_INTERVAL_MS
+      await until(`${lookups} rounds`, hasAll, { timeoutMs: Infinity, intervalMs })
+    },
+
     /** Guarantee 1: `global` works. */
     synced: () => untilNamesSeen(),
 
@@ -240,6 +251,12 @@ export function createChecks(cluster: Cluster) {
     namedPair(...hosts: number[]): Promise<void> {
       const pair = hosts.map(nodeOf).join(' and ')
       return untilHealthFits(`name ${pair}`, ({ message }) => message.startsWith(`${pair} cannot connect`))
+    },
+
+    /** Guarantee 5: the discovery function's health says that this node is connected, but no longer listed. */
+    namedAsDelisted(host: number): Promise<void> {
+      const remark = `no longer listed: ${nodeOf(host)}.`
+      return untilHealthFits(`name node ${host}`, ({ message }) => message.includes(remark))
     },
 
     /** Guarantee 5: the cluster is reported as fine, at this node if each has its own report. */

@@ -24,6 +24,8 @@ export interface Settings {
   /** Further sources. They are behind the discovery function, if there is one. */
   readonly sources?: readonly object[]
   readonly policy?: object
+  /** The `interval` of cron jobs, if not a minute. */
+  readonly cronInterval?: string
   /** Where the nodes call the discovery function, if not at its address. */
   readonly url?: string
   /** How long a node's start may wait for its peers, in seconds. A busy machine can exceed the default. */
@@ -150,7 +152,7 @@ const cron: Setup = {
   deploy(site, settings) {
     site.configure(ROLLCALL_HOST, {
       distribution: { beam: { mode: 'controller', cookie: COOKIE } },
-      topologies: { web: { ...topologyOf(settings), interval: '1m' } },
+      topologies: { web: { ...topologyOf(settings), interval: settings.cronInterval ?? '1m' } },
     })
     let last: Report
     return {
@@ -173,7 +175,7 @@ const cronPerNode: Setup = {
         site.configure(host, {
           node: nodeOf(host),
           distribution: { beam: { cookie } },
-          topologies: { web: { ...throughFunction(settings), interval: '1m' } },
+          topologies: { web: { ...throughFunction(settings), interval: settings.cronInterval ?? '1m' } },
         }),
       beforeStop: async (host) => settings.registry && (await site.rollcall(host, 'leave').ended),
       async runJobs(hosts) {

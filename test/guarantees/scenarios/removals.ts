@@ -6,10 +6,35 @@ const COMMON = {
   slowIn: ['cron', 'cron per node'],
   alsoTalking: true,
   isTestOnly: true,
-  policy: { grace: '15s' },
+  policy: { disconnect: 'absent', grace: '15s' },
 }
 
+// The long delay takes at least ten responses. A cache delays the first, and the last has yet to be acted on.
+const LONG_DELAY_LOOKUPS = 14
+
 export const REMOVALS: readonly Scenario[] = [
+  {
+    name: 'a source omits a healthy node for longer than the long delay',
+    slowIn: ['cron per node'],
+    isTestOnly: true,
+    // Three nodes always wait for the long delay.
+    nodes: [1, 2, 3],
+    policy: { grace: '15s', confirm: '15s' },
+    cronInterval: '5s',
+    async run(cluster, expect) {
+      await expect.fine(1)
+      await expect.rounds(2)
+      await cluster.delist(3)
+      await expect.spacedRounds(LONG_DELAY_LOOKUPS)
+      await expect.noHarm()
+      await expect.fine(1)
+      await expect.namedAsDelisted(3)
+      await expect.ready(3)
+      await expect.recovery(() => cluster.start(4))
+      await expect.ready(4)
+      await expect.noHarm()
+    },
+  },
   delisted('delisted node that keeps running', 'boot'),
   { ...delisted('delisted node without rollcall', 'bootPassive'), slowIn: ['controller', ...COMMON.slowIn] },
   {
