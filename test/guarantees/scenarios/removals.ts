@@ -11,6 +11,8 @@ const COMMON = {
 
 // The long delay takes at least ten responses. A cache delays the first, and the last has yet to be acted on.
 const LONG_DELAY_LOOKUPS = 14
+// On Workers and Lambda, a node at rest learns of the omission only from its next plan, up to a minute later.
+const IDLE_LOOKUPS = 12
 
 export const REMOVALS: readonly Scenario[] = [
   {
@@ -25,6 +27,7 @@ export const REMOVALS: readonly Scenario[] = [
       await expect.fine(1)
       await expect.rounds(2)
       await cluster.delist(3)
+      if (cluster.deployment.platform?.onDemandInstances) await expect.spacedRounds(IDLE_LOOKUPS)
       await expect.spacedRounds(LONG_DELAY_LOOKUPS)
       await expect.noHarm()
       await expect.fine(1)
