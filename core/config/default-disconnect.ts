@@ -5,15 +5,18 @@
 // to disconnect expects it to be called.
 import type { MeshShape } from '../model/mesh-shape.ts'
 import type { Policy } from '../model/policy.ts'
-import type { FunctionConfig, TopologyConfig } from './function-config.ts'
+
+/** The policy of a topology after parsing. */
+export interface ResolvedPolicy {
+  policy: Policy
+  /** Whether `policy.disconnect` is `never` only because the config does not set it. @default false */
+  isDefaultDisconnect?: boolean
+}
 
 type GivenPolicy = Omit<Policy, 'disconnect'> & { disconnect?: Policy['disconnect'] | undefined }
 
 /** Fills in `disconnect` for a topology with this mesh. */
-export function resolvePolicy(
-  given: GivenPolicy,
-  mesh: MeshShape = 'full',
-): Pick<TopologyConfig, 'policy' | 'isDefaultDisconnect'> {
+export function resolvePolicy(given: GivenPolicy, mesh: MeshShape = 'full'): ResolvedPolicy {
   if (given.disconnect === undefined && mesh === 'full') {
     return { policy: { ...given, disconnect: 'never' }, isDefaultDisconnect: true }
   }
@@ -21,7 +24,9 @@ export function resolvePolicy(
 }
 
 /** Returns the config of an agent whose user has supplied the way to disconnect. */
-export function withRemovalByDefault<Config extends FunctionConfig>(config: Config): Config {
+export function withRemovalByDefault<Config extends { topologies: Record<string, ResolvedPolicy> }>(
+  config: Config,
+): Config {
   const topologies = Object.entries(config.topologies).map(([name, { isDefaultDisconnect, ...topology }]) => {
     const disconnect = isDefaultDisconnect ? 'absent' : topology.policy.disconnect
     return [name, { ...topology, policy: { ...topology.policy, disconnect } }]

@@ -15,9 +15,8 @@ import { intervalSchema } from '../schema/duration.ts'
 import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
 import { parseTyped } from './text/coerce.ts'
 import type { MeshShape } from '../model/mesh-shape.ts'
-import type { Policy } from '../model/policy.ts'
 import { requirePlainLists } from './node-lists.ts'
-import { resolvePolicy } from './default-disconnect.ts'
+import { type ResolvedPolicy, resolvePolicy } from './default-disconnect.ts'
 import { policySchema } from './policy-schema.ts'
 import { text } from '../schema/fields.ts'
 import { dnsOptionsSchema } from '../sources/dns.ts'
@@ -43,15 +42,12 @@ export interface FunctionConfig {
 }
 
 /** One topology of the config after parsing. */
-export interface TopologyConfig extends Dialable {
+export interface TopologyConfig extends Dialable, ResolvedPolicy {
   /** The polling interval in ms. 0 means on demand only. */
   intervalMs: number
   /** Whether DNS is also queried when a TTL ends. Set for a controller whose config has no `interval`. @default false */
   followsTtl?: boolean
   sources: SourceConfig[]
-  policy: Policy
-  /** Whether `policy.disconnect` is `never` only because the config does not set it. @default false */
-  isDefaultDisconnect?: boolean
   /** Which members a node connects to. @default 'full' */
   mesh?: MeshShape | undefined
   /** With `basename`, the nodes that share a name before the `@` form a cluster of their own. @default no groups */
