@@ -56,15 +56,14 @@ export function leavingNodes({ sources }: TopologyState): NodeName[] {
   return Object.values(sources).flatMap(({ leavingClocks }) => Object.keys(leavingClocks))
 }
 
-/** The **delisted** members: each source that listed one now lacks it in a complete response, and it is not leaving. */
+/** The **delisted** members: each source that listed one now lacks it in a complete response. */
 export function delistedNodes(topology: TopologyState): NodeName[] {
   const sources = Object.values(topology.sources)
-  const leaving = new Set(leavingNodes(topology))
   const missing = new Set(sources.flatMap((source) => Object.keys(source.missing)))
   function isLackedBy({ listed, missing: lacked, outcome }: SourceState, node: NodeName): boolean {
     return Object.hasOwn(lacked, node) ? outcome === 'complete' : !listed.includes(node)
   }
-  return [...missing].filter((node) => !leaving.has(node) && sources.every((source) => isLackedBy(source, node)))
+  return [...missing].filter((node) => sources.every((source) => isLackedBy(source, node)))
 }
 
 /** Whether a source listed this node itself earlier, and none does any more. */
