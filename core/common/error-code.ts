@@ -10,6 +10,7 @@ export type ErrorCode =
   | 'address_without_node'
   | 'members_skipped'
   | 'outside_hosts'
+  | 'unregistered'
   | 'lease_too_short'
   | 'source_empty'
   // The agent and its node

@@ -6,6 +6,8 @@ import type { Scenario } from '../scenario.ts'
 import { FUNCTION_URL } from '../setups.ts'
 
 const FRONT = join(import.meta.dirname, '../lab/front.ts')
+// By default no lookup can close a connection, so the protections would go untested.
+const REMOVES = { disconnect: 'absent' }
 
 export const OUTAGES: readonly Scenario[] = [
   {
@@ -42,6 +44,7 @@ export const OUTAGES: readonly Scenario[] = [
   wrongLookups('partial lookups', [4]),
   {
     name: 'deploy and restart while the source is suspect',
+    policy: REMOVES,
     slowIn: true,
     isTestOnly: true,
     nodes: [1, 2, 3, 4],
@@ -207,6 +210,7 @@ export const OUTAGES: readonly Scenario[] = [
 function wrongLookups(name: string, missing: readonly number[]): Scenario {
   return {
     name,
+    policy: REMOVES,
     slowIn: ['cron per node'],
     nodes: [1, 2, 3, 4],
     async run(cluster, expect) {

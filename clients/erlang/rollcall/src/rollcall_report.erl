@@ -44,8 +44,8 @@ key(Call) -> Call.
 -spec remarks(Delisted :: [node()]) -> #{node() => binary()}.
 remarks(Delisted) ->
     Format =
-        "~ts is still connected, but no source lists it. Stop it, or list it again. rollcall disconnects it only with "
-        "disconnect: absent in the topology's policy.",
+        "Still connected, but no longer listed: ~ts. If that lasts, stop the node or list it again. rollcall "
+        "disconnects it only with policy.disconnect: absent.",
     maps:from_list([{Node, unicode:characters_to_binary(io_lib:format(Format, [Node]))} || Node <- Delisted]).
 
 -spec is_failing(subject(), report()) -> boolean().
