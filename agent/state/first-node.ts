@@ -5,8 +5,8 @@
 // changes nothing either: that peer is not ready, so no node would be left to serve. Two such peers can be a cluster
 // of their own, and then this node is the one that has to join.
 //
-// A firewall that rejects connections looks like a host without a node. So if a registry is the only source, a peer with
-// a lease has stopped only if its epmd says so.
+// A firewall that rejects connections looks like a host without a node. So if a registry is the only source, a peer
+// with a lease has stopped only if its epmd says so.
 //
 // A name at which another node responds is not a running peer. A node whose own name is in the cluster is ready too,
 // because a rollout stops the old node of that name only then.

@@ -6,7 +6,7 @@
 // 3. It does not lack nodes that a failing source has lost track of (sightings.ts).
 // 4. A node that was never formed is not outnumbered by running nodes that it cannot connect to. New nodes with the
 //    same wrong cookie connect to each other, so one peer does not show that it has joined.
-// 5. A node that was never formed and has no peer must have current word that it is alone. Its first lookups have
+// 5. A node that was never formed and has no peer needs current evidence that it is alone. Its first lookups have
 //    ended and none fails, because an earlier list may predate the other nodes. If a registry is its only source, it
 //    is in that registry.
 //

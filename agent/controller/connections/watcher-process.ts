@@ -51,8 +51,8 @@ export interface WatcherListeners {
 const SILENCE = { waits: 2, eachMs: 5_000 }
 
 // Runs in the target, or in one of its peers. There it makes sure that the connection is to the right incarnation, and opens none.
-// global:sync/0 would also wait for a visible node without `global`, such as a JavaScript node. If either end has `connect_all false`, no sync
-// returns, so the target asks its peers while `global` is syncing.
+// global:sync/0 would also wait for a visible node without `global`, such as a JavaScript node. If either end has
+// `connect_all false`, no sync returns, so the target asks its peers while `global` is syncing.
 // A sync also returns when a peer disconnects, so it is repeated if a connection has ended. Their ids need OTP 25.1.
 const SYNC_GLOBAL = `fun(Target, Creation, Members, Required) ->
     Call = fun(Module, Name, Arguments, Timeout) ->
