@@ -111,4 +111,12 @@ export const MISTAKES: readonly Mistake[] = [
     health: /All 2 members are connected/,
     notForController: 'it does not register',
   },
+  {
+    title: '`register` is missing, and a registry is the only source',
+    source: 'names',
+    node: () => ({ registers: false }),
+    cause: /Set the register option|Set register: true/,
+    health: /needs the register option/,
+    notForController: 'it does not register',
+  },
 ]
