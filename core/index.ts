@@ -1,7 +1,6 @@
 // The package entry `rollcall/core`: the `plan` function, its types, and what is needed to call it. Everything under core/ is pure. It has no
 // clock, timer, network or Node.js API, so it runs in any JavaScript runtime. Start reading at plan/plan.ts.
 import type { Plan, PlanInput } from './plan/types.ts'
-import { checkArguments } from './plan/arguments.ts'
 import { checkInput } from './plan/input-check.ts'
 import { plan as computePlan } from './plan/plan.ts'
 import type { State } from './plan/state.ts'
@@ -23,8 +22,8 @@ export type { MembersDocument } from './api/documents.ts'
 /**
  * Computes which nodes to connect to and which to disconnect from, with a reason for each. Pure: the same input gives the same output.
  * Pass the returned `state` to the next call, and `undefined` or `null` to the first. docs/removal.md has the rules.
- * Throws `usage` for an argument that it cannot work with, and `plan_contradiction` if the plan violates an invariant.
- * The caller then keeps its old state and changes nothing. An invalid policy value causes an `input_invalid` event.
+ * Throws `usage` for an unknown key or a value of the wrong type, and `plan_contradiction` if the plan violates an
+ * invariant. The caller then keeps its old state and changes nothing.
  *
  * @example
  * import { defaultPolicy, plan, up } from 'rollcall/core'
@@ -37,12 +36,6 @@ export type { MembersDocument } from './api/documents.ts'
  * // connect: [{ node: 'app@10.0.0.2', attempt: 1, reason: 'new' }]
  */
 export function plan(before: State | null | undefined, input: PlanInput): Plan {
-  try {
-    const checked = checkInput(input)
-    const result = computePlan(before ?? undefined, checked.input)
-    return { ...result, events: [...checked.events, ...result.events] }
-  } catch (error) {
-    checkArguments(before, input)
-    throw error
-  }
+  checkInput(before, input)
+  return computePlan(before ?? undefined, input)
 }

@@ -46,7 +46,6 @@ export const EVENT_LEVELS = {
   guard_released: 'info',
   self_not_listed: 'warn',
   state_discarded: 'warn',
-  input_invalid: 'warn',
   nodeup: 'info',
   nodedown: 'info',
   node_silent: 'warn',

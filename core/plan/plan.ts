@@ -7,7 +7,6 @@
 // 4. reviews the nodes that have no connection (unlinked.ts).
 //
 // It then plans the dials (connect.ts) and disconnects across all topologies, and checks the result (invariants.ts).
-import { excerpt } from '../common/excerpt.ts'
 import { withDialable } from '../model/allowlist.ts'
 import { checkPlan } from './invariants.ts'
 import { nextPeers, planDials, type UnlinkedPeer } from './connect.ts'
@@ -123,10 +122,7 @@ export const NEVER_MS = 60_000
 function initialState(before: State | undefined, { input: { self, now }, events }: PlanContext): State {
   if (before?.version === 1 && before.self === self) return { ...before, at: Math.min(before.at, now) }
   if (before !== undefined) {
-    const given =
-      before.version === undefined
-        ? `${excerpt(before)}; pass the last plan's state, after JSON.parse if it is a string`
-        : `version ${before.version} of ${before.self}`
+    const given = `version ${before.version} of ${before.self}`
     const message = `discarded the stored state, which disconnects no node: expected version 1 of ${self}, got ${given}`
     events.push({ type: 'state_discarded', message })
   }

@@ -132,7 +132,6 @@ export interface PlanEvent {
     | 'limit_reached'
     | 'self_not_listed'
     | 'state_discarded'
-    | 'input_invalid'
   topology?: string
   source?: string
   node?: NodeName

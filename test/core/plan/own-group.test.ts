@@ -72,9 +72,4 @@ describe('a plan with groupBy: basename', () => {
   it('has all groups for a controller', () => {
     assert.deepEqual(namesOf(createPlanner({ self: 'rollcall@h', isController: true })(ALL).connect), ALL)
   })
-
-  it('names another value as invalid', () => {
-    const { events } = createPlanner()(ALL, { groupBy: 'name' })
-    assert.match(events.find(({ type }) => type === 'input_invalid').message, /groupBy is .*name.*Pass .*basename/)
-  })
 })
