@@ -3,7 +3,7 @@
 import { posix } from 'node:path'
 import { placeholder } from '../../core/config/text/placeholders.ts'
 import { listNames } from '../../core/common/excerpt.ts'
-import { fieldsOf } from '../../core/sources/kubernetes.ts'
+import { fieldsOf } from '../../core/common/json.ts'
 import { shellWord } from '../shared/shell-word.ts'
 import { patternNotes, namingNotes, cookieNotes } from './node-notes.ts'
 import { bootNotes, CONTROLLER_VARIABLE } from './boot-notes.ts'

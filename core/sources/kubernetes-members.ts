@@ -1,9 +1,10 @@
 // Converts Kubernetes objects (EndpointSlices, Endpoints or Pods) to members. Each object is read on its own, so that a watch event re-reads
 // only one; {@link membersOf} then merges the entries that refer to the same pod or have the same node name.
+import { type Fields, fieldsOf } from '../common/json.ts'
 import type { Member } from '../model/member.ts'
 import { canonicalHost, isNodeName, nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
 import { addressFor, type Family, familyOf } from './family.ts'
-import { describe, type Fields, fieldsOf, type KubernetesOptions, type KubernetesResource } from './kubernetes.ts'
+import { describe, type KubernetesOptions, type KubernetesResource } from './kubernetes.ts'
 import type { ParsedResponse } from './outcome.ts'
 
 /** What is needed to build node names from API objects. */

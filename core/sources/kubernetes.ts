@@ -2,6 +2,7 @@
 // objects to members.
 import * as z from 'zod/mini'
 import { RollcallError } from '../common/error.ts'
+import { fieldsOf } from '../common/json.ts'
 import { excerpt } from '../common/excerpt.ts'
 import { isLoopback } from '../model/node-name.ts'
 import { has, serverIs, when, without } from '../schema/editor-rules.ts'
@@ -102,9 +103,6 @@ export const kubernetesKinds: Readonly<Record<KubernetesResource, KubernetesKind
   pods: { group: '', path: '/api/v1', listKind: 'PodList' },
 }
 
-/** A JSON object with unknown values. */
-export type Fields = Readonly<Record<string, unknown>>
-
 /** One page of a list. `next` is empty on the last page. */
 export interface ListPage {
   readonly items: readonly unknown[]
@@ -172,11 +170,6 @@ export function readEvent(document: unknown): WatchEvent {
 export function isOlderVersion(version: string, held: string): boolean {
   if (!/^\d+$/.test(version) || !/^\d+$/.test(held)) return false
   return version.length === held.length ? version < held : version.length < held.length
-}
-
-/** Returns the fields of a JSON object; none if the value is not an object. */
-export function fieldsOf(value: unknown): Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Fields) : {}
 }
 
 /** Describes a value for a message, on one line. */

@@ -1,6 +1,6 @@
 // Finds the project's Compose files, and the services in them that run the app.
 import { delimiter, posix } from 'node:path'
-import { type Fields, fieldsOf } from '../../../core/sources/kubernetes.ts'
+import { type Fields, fieldsOf } from '../../../core/common/json.ts'
 import { readEach, isGenerated, type ProjectFile, type ProjectFiles } from './project-files.ts'
 import type { BeamProject } from './project.ts'
 import { type ReleaseSettings, readRelease } from './release.ts'

@@ -1,5 +1,5 @@
 import { posix } from 'node:path'
-import { fieldsOf } from '../../../core/sources/kubernetes.ts'
+import { fieldsOf } from '../../../core/common/json.ts'
 import type { YamlDocument } from './yaml.ts'
 
 /** What kustomize makes of a manifest in the overlays that include it. */

@@ -1,5 +1,5 @@
 // Reads the variables of a pod's containers, also those that come from the project's ConfigMaps and Secrets.
-import { type Fields, fieldsOf } from '../../../core/sources/kubernetes.ts'
+import { type Fields, fieldsOf } from '../../../core/common/json.ts'
 import { type Claim, disagreementNotes } from './disagreement.ts'
 import type { ProjectFile } from './project-files.ts'
 import { containerSettings } from './settings.ts'

@@ -1,5 +1,5 @@
 // Finds the project's Kubernetes workloads, and reads the labels, namespace and cookie secret that the controller's manifests need.
-import { type Fields, fieldsOf } from '../../../core/sources/kubernetes.ts'
+import { type Fields, fieldsOf } from '../../../core/common/json.ts'
 import type { Application } from './application.ts'
 import type { Claim } from './disagreement.ts'
 import { createKustomizer, isKustomization, type Kustomized } from './kustomize.ts'

@@ -1,6 +1,6 @@
 // Reads the YAML files of a project, whose shape is unknown.
 import { type Document, parseAllDocuments } from 'yaml'
-import { type Fields, fieldsOf } from '../../../core/sources/kubernetes.ts'
+import { type Fields, fieldsOf } from '../../../core/common/json.ts'
 import type { ProjectFile, ProjectFiles } from './project-files.ts'
 
 /** A parsed YAML document, and its file. */
