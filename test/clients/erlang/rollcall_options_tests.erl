@@ -10,13 +10,13 @@ ordinary_forms_give_the_same_value_test_() ->
         {cacertfile, none, [nil, ignore, undefined, false, <<" ">>]},
         {join_timeout, 100, [100, <<"100\n">>]},
         {register, true, [true, <<"true">>]},
-        {register, #{}, [[{ttl, nil}, {meta, []}], #{unknown => 1}]},
-        {register, #{ttl => 9, meta => #{"zone" => "1"}}, [
-            #{ttl => 9, meta => #{zone => 1}},
-            [{ttl, "9"}, {meta, [{<<"zone">>, <<"1\n">>}]}]
+        {register, #{}, [[{ttl, nil}, {meta, []}]]},
+        {register, #{ttl => 9000, meta => #{"zone" => "1"}}, [
+            #{ttl => 9000, meta => #{zone => 1}},
+            [{ttl, "9000"}, {meta, [{<<"zone">>, <<"1\n">>}]}]
         ]},
         {proxy, {{"p", 1}, ["b"]}, [{{"p", 1}, ["b"]}, {{<<"p\n">>, <<"1">>}, [<<"B">>]}]},
-        {proxy, {{"p", 1}, ["b"]}, [{{"p", 1}, "b"}, {{"p", 1}, [{127, 0, 0, 1}, <<>>, "b"]}]},
+        {proxy, {{"p", 1}, ["b"]}, [{{"p", 1}, "b"}, {{"p", 1}, [<<>>, "b"]}]},
         {proxy, none, [{{nil, 3128}, []}]}
     ],
     [?_assertMatch({ok, #{Key := Value}}, check(Key, Form)) || {Key, Value, Forms} <- Table, Form <- Forms].
@@ -38,6 +38,9 @@ an_error_shows_the_value_test_() ->
         {join_timeout, -1, "join_timeout: -1"},
         {register, [{ttl, "30s"}], "30s"},
         {proxy, <<"http://p:3128">>, "http://p:3128"},
+        {register, [{ttl, 30}], "at least 1000 milliseconds"},
+        {register, [{tll, 9000}], "Unknown key tll in the register option"},
+        {proxy, {{"p", 1}, [{127, 0, 0, 1}]}, "each host is a string"},
         {regsiter, true, "Unknown option regsiter"},
         {topology, nil, "Missing option topology"}
     ],

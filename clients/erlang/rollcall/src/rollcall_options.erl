@@ -4,7 +4,6 @@
 -module(rollcall_options).
 
 -export([check/1, join_timeout/1]).
--include_lib("kernel/include/logger.hrl").
 
 -define(JOIN_TIMEOUT, 5000).
 -define(DEFAULTS, #{
@@ -67,7 +66,8 @@ check_values([{Key, Value} | Rest], Checked) ->
     try value(Key, Value) of
         Usable -> check_values(Rest, Checked#{Key => Usable})
     catch
-        invalid -> {error, io_lib:format("Invalid option ~s~ts. It must be ~s.", [Key, shown(Key, Value), form(Key)])}
+        invalid -> {error, io_lib:format("Invalid option ~s~ts. It must be ~s.", [Key, shown(Key, Value), form(Key)])};
+        {unknown, Inner} -> {error, ["Unknown key ", show(Inner), " in the register option. Its keys are ttl and meta."]}
     end.
 
 %% Values. Each function throws `invalid' for one that it cannot read.
@@ -125,24 +125,18 @@ hosts([]) ->
 hosts([First | Others]) when not is_integer(First) ->
     hosts(First) ++ hosts(Others);
 hosts(Host) ->
-    case to_text(Host) of
-        {ok, Text} ->
-            [string:lowercase(Text)] -- [""];
-        error ->
-            ?LOG_WARNING("rollcall: ignoring ~ts in the proxy option. A host must be a string", [show(Host)]),
-            []
-    end.
+    [string:lowercase(text(Host))] -- [""].
 
 registration(Given) ->
-    maps:filtermap(fun registration/2, Given).
+    maps:map(fun registration/2, Given).
 
+%% The function grants no shorter lease, so a smaller number was meant as seconds.
 registration(ttl, Value) ->
-    {true, integer(Value, 1, infinity)};
+    integer(Value, 1000, infinity);
 registration(meta, Labels) ->
-    {true, maps:from_list([{label(Key), label(Value)} || {Key, Value} <- maps:to_list(map(Labels))])};
+    maps:from_list([{label(Key), label(Value)} || {Key, Value} <- maps:to_list(map(Labels))]);
 registration(Unknown, _) ->
-    ?LOG_WARNING("rollcall: ignoring ~ts in the register option. Its keys are ttl and meta", [show(Unknown)]),
-    false.
+    throw({unknown, Unknown}).
 
 label(Number) when is_number(Number) -> text(io_lib:write(Number));
 label(Value) -> text(Value).
@@ -194,8 +188,8 @@ form(token) -> "a string, or a function that returns one";
 form(join_timeout) -> "an integer of milliseconds, or 0 not to wait";
 form(ready_alone_after) -> "an integer of milliseconds";
 form(join_check) -> "true or false";
-form(register) -> "true, false or a map or keyword list with ttl (milliseconds) and meta (labels)";
-form(proxy) -> "{{host, port}, hosts_without_proxy}";
+form(register) -> "true, false or a map or keyword list with ttl (at least 1000 milliseconds) and meta (labels)";
+form(proxy) -> "{{host, port}, hosts_without_proxy}, where each host is a string";
 form(on_event) -> "a function with three arguments";
 form(_) -> "a string".
 
