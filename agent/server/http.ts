@@ -1,5 +1,5 @@
-// The agent's HTTP server (`agent.listen`). It is read-only. Probes and /metrics are public, and the status page and /v1 are for local callers and for
-// those that send `agent.token`.
+// The agent's HTTP server (`agent.listen`). It is read-only. Probes and /metrics are public. The status page and /v1
+// need `agent.token`, also from a local caller, which may be a proxy. Without a token, they are for local callers.
 //
 // Only 127.0.0.1 and ::1 count as local, because a service mesh forwards remote requests from 127.0.0.6. A web page could send requests through a name
 // that resolves to 127.0.0.1 (DNS rebinding), so the Host header must be loopback too. A server that is bound to loopback checks the Host of every
@@ -64,7 +64,7 @@ export async function serveHealth(
     const [path = '', query] = request.url?.split('?', 2) ?? []
     const [publicRoute, privateRoute] = [ownEntry(publicRoutes, path), ownEntry(privateRoutes, path)]
     if (publicRoute !== undefined) return publicRoute()
-    const mayRead = isAuthenticated || isLocal(request)
+    const mayRead = token === undefined ? isLocal(request) : isAuthenticated
     if (path.startsWith(ONE_NODE))
       return (await readinessOf(path.slice(ONE_NODE.length), { view, mayRead })) ?? notFound()
     if (PAGE.test(path)) {
@@ -76,7 +76,10 @@ export async function serveHealth(
     }
     if (privateRoute === undefined) return notFound()
     if (mayRead) return await privateRoute(new URLSearchParams(query))
-    const advice = 'Call from 127.0.0.1 or ::1 with a loopback Host header, or send agent.token as a bearer token.'
+    const advice =
+      token === undefined
+        ? 'Call from 127.0.0.1 or ::1 with a loopback Host header, or set agent.token and send it as a bearer token.'
+        : "Send agent.token as a bearer token. rollcall's commands send it if its variable is set."
     return problem(403, 'caller_forbidden', `This caller may not read this path. ${advice}`)
   }
 

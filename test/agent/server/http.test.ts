@@ -264,6 +264,15 @@ for (const [from, to] of [
   })
 }
 
+test('with a token, a local caller needs it too, because it may be a proxy', async (t) => {
+  const { url } = await setUp(t, { token: TOKEN })
+  for (const path of PUBLIC_PATHS) assert.equal((await ask(`${url}${path}`)).status, 200, path)
+  assert.notEqual((await ask(`${url}/readyz/${B}`)).status, 403)
+  for (const path of PRIVATE_PATHS) assert.deepEqual(await outcomeOf(`${url}${path}`), [403, 'caller_forbidden'], path)
+  assert.equal((await ask(url)).status, 401)
+  assert.equal((await ask(`${url}/v1/plan`, { token: TOKEN })).status, 200)
+})
+
 test('a node that listens everywhere gives its plan to programs on its machine, and to no web page', async (t) => {
   const { url } = await setUp(t, { host: '0.0.0.0' })
   const plan = `${url.replace('0.0.0.0', '127.0.0.1')}/v1/plan`
