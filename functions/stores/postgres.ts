@@ -25,8 +25,11 @@ interface WaitingChange {
 type OnConnection = <Result>(work: (client: Client) => Promise<Result>, signal: AbortSignal) => Promise<Result>
 
 // `ends` is when the lease ends without any extension. The row of the clock has none.
-const TABLE = `CREATE TABLE IF NOT EXISTS rollcall_leases (
+const TABLE = `CREATE TABLE rollcall_leases (
   topology text, node text, value text NOT NULL, ends double precision, PRIMARY KEY (topology, node))`
+// The roles to which the database's default privileges have granted the table, quoted as identifiers.
+const GRANTEES = `SELECT DISTINCT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END AS grantee
+  FROM pg_class, aclexplode(relacl) WHERE pg_class.oid = 'rollcall_leases'::regclass AND grantee <> relowner`
 const READ = 'SELECT node, value FROM rollcall_leases WHERE topology = $1'
 const DELETE = 'DELETE FROM rollcall_leases WHERE topology = $1 AND ends <= $2'
 const WRITE = `INSERT INTO rollcall_leases SELECT $1, * FROM unnest($2::text[], $3::text[], $4::float8[])
@@ -39,6 +42,8 @@ const MAX_BATCH = 1_000
 // The SQLSTATE classes of transient errors: a lost connection, a server that became a standby, a conflict, too many connections, and a
 // server that stops or starts.
 const TRANSIENT = /^(08|25|40|53|57)/
+const DUPLICATE_TABLE = '42P07'
+const NO_PRIVILEGE = '42501'
 const NO_RESPONSE = 'Timed out waiting for PostgreSQL. Check that it is reachable, and look for locks in pg_locks.'
 
 /**
@@ -198,12 +203,22 @@ function shareConnection({ options: { url = '', caFile }, timeoutMs }: StoreOpti
   }
 }
 
+/**
+ * Creates the table for its owner alone. Whoever can write to it can add nodes, and a database may grant each new table
+ * to a public role, as Supabase does. Row-level security would not do: another role would read an empty registry.
+ */
 async function createTable({ client, host }: PostgresConnection): Promise<void> {
   try {
     // Two instances that create it at once would conflict.
-    await client.query(`BEGIN; SELECT pg_advisory_xact_lock(${LOCKS}, 0); ${TABLE}; COMMIT`)
+    await client.query(`BEGIN; SELECT pg_advisory_xact_lock(${LOCKS}, 0); ${TABLE}`)
+    const { rows } = await client.query<{ grantee: string }>(GRANTEES)
+    for (const { grantee } of rows) await client.query(`REVOKE ALL ON rollcall_leases FROM ${grantee}`)
+    await client.query('COMMIT')
   } catch (cause) {
-    if ((cause as DatabaseError).code !== '42501') throw cause
+    const { code } = cause as DatabaseError
+    // Somebody else has created it meanwhile, and its grants are theirs.
+    if (code === DUPLICATE_TABLE) return void (await client.query('ROLLBACK'))
+    if (code !== NO_PRIVILEGE) throw cause
     const message = `No permission to create the table rollcall_leases at ${host}. Create it as shown in docs/guides/function.md.`
     throw new RollcallError('postgres_refused', message, { cause })
   }
