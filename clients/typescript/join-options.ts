@@ -11,7 +11,7 @@ import type { Peer, PeerChange } from './peer-list.ts'
 
 /** Which service joins, and through which discovery function. */
 export interface JoinOptions extends Pick<CallerOptions, 'token' | 'readToken' | 'fetch' | 'clock'> {
-  /** The base URL of the discovery function. Without it, the service runs alone. */
+  /** The base URL of the discovery function. Without it and without `token`, the service runs alone. */
   readonly url?: string | undefined
   readonly topology: string
   /**
@@ -41,23 +41,33 @@ export interface Identity extends Omit<Peer, 'address'> {
 
 // `fetch` refuses credentials, and a query would end up in the middle of the full URL.
 const BASE_URL = /^https?:\/\/[^/@?#]+(\/[^?#]*)?$/i
-const KNOWN_OPTION = /^(url|token|readToken|topology|address|name|meta|onChange|live|log|fetch|clock)$/
+const OPTIONS = 'url token readToken topology address name meta onChange live log fetch clock'.split(' ')
 
-/** The keys that are not options of `join`. */
-export function unknownOptionsOf(options: JoinOptions): string[] {
-  return Object.keys(options).filter((key) => !KNOWN_OPTION.test(key))
+/** Throws `config` for an option that `join` does not have or would ignore, also if the service runs alone. */
+export function checkOptions(options: JoinOptions): void {
+  const unknown = Object.keys(options).find((key) => !OPTIONS.includes(key))
+  if (unknown !== undefined) {
+    const message = `Cannot join: unknown option ${quoteName(unknown)}. The options are ${OPTIONS.join(', ')}.`
+    throw new RollcallError('config', message)
+  }
+  const { live, onChange } = options
+  if (typeof (live ?? false) !== 'boolean') throw invalid('live', live, 'true or false')
+  if (onChange && typeof onChange !== 'function') throw invalid('onChange', onChange, 'a function')
 }
 
 /** Returns the options of the client, or undefined without a `url`. Throws `config` if one can never work. */
 export function clientOptionsOf(options: JoinOptions): ClientOptions | undefined {
   const url = trimmed(options.url)
-  if (url === '') return undefined
+  const token = trimmed(options.token)
+  if (url === '' && token === '') return undefined
+  if (url === '') {
+    throw new RollcallError('config', 'Cannot join: token is set, but url is not. Pass both, or neither to run alone.')
+  }
   if (!BASE_URL.test(url) || !URL.canParse(url)) {
     throw invalid('url', url, 'an http:// or https:// URL without credentials or query')
   }
   const topology = trimmed(options.topology)
   if (topology === '') throw invalid('topology', options.topology, "a topology's name in the function's rollcall.yaml")
-  const token = trimmed(options.token)
   if (typeof (options.token ?? '') !== 'string' || /[^ -~]/.test(token)) {
     throw new RollcallError('config', 'Cannot join: token is not a line of printable ASCII. Pass only the token.')
   }

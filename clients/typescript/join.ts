@@ -5,10 +5,9 @@ import { describeError, RollcallError } from '../../core/common/error.ts'
 import { MAX_REGISTRATION_BYTES } from '../../core/api/limits.ts'
 import { backgroundClock } from '../../runtime/clock.ts'
 import { CONSOLE_LOG, guardLog, logFailure, requireClock } from '../../runtime/guards.ts'
-import type { Log } from '../../runtime/log.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 import { createClient, type Registered, type Registration, type RequestOptions } from './client.ts'
-import { clientOptionsOf, identityOf, type JoinOptions, unknownOptionsOf } from './join-options.ts'
+import { checkOptions, clientOptionsOf, identityOf, type JoinOptions } from './join-options.ts'
 import { waitForPeers } from './drain.ts'
 import { createLeaseKeeper } from './lease.ts'
 import { createLiveTransport, type LiveTransport } from './live.ts'
@@ -38,11 +37,16 @@ const START_MS = 5_000
 // A timer may fire late, and `leave` promises 2 s.
 const LEAVE_MS = 1_900
 
+// The codes with which the function itself refuses a service until somebody changes a config. A proxy's have the form
+// `http_403`, and may pass.
+const REFUSAL = /^(unauthenticated|(verb|topology|node|host)_forbidden|tls_required|unknown_topology|no_registry)$/
+
 const DRAINING = { draining: true, status: 'leaving' } as const
 
 /**
  * Registers a service with a discovery function until it leaves. Resolves with its peers, or after 5 s without them,
- * and keeps trying. Rejects only with `config`, for an option that can never work.
+ * and keeps trying. It rejects a mistake that no retry can mend, so that a rollout stops: with `config` for an option,
+ * or with the function's code if that refuses the token, its scope or the topology at the start.
  *
  * @example
  * const cluster = await join({ url, token, topology: 'web', address: { host: '10.0.0.5', port: 3000 } })
@@ -50,6 +54,7 @@ const DRAINING = { draining: true, status: 'leaving' } as const
  * await cluster.drain()
  */
 export async function join(options: JoinOptions): Promise<Cluster> {
+  checkOptions(options)
   const { onChange } = options
   const isLive = options.live === true
   const log = guardLog(options.log ?? CONSOLE_LOG)
@@ -60,24 +65,23 @@ export async function join(options: JoinOptions): Promise<Cluster> {
     return { self: undefined, peers: [], error: undefined, drain: async () => {}, leave: async () => {} }
   }
   const { name: self, address, meta } = identityOf(options)
-  for (const key of unknownOptionsOf(options)) log.warn({}, `join ignores the unknown option ${key}`)
-  if (typeof (options.live ?? false) !== 'boolean') log.warn({}, 'join ignores live, because it is not true or false')
   // While the caller awaits `join` or `leave`, the process must stay alive. A socket keeps it alive too, so a live
   // service must not end by chance while it has none.
   const clock = options.clock || isLive ? foreground : backgroundClock
   const id = crypto.randomUUID()
   const running = new AbortController()
-  let hasWarnedOfHttp = false
-  const live = isLive ? startLive() : undefined
-  // The lease keeper retries a renewal itself, but not the leave notice.
-  const client = createClient({ ...clientOptions, ...(live && { fetch: live.fetch }), clock, retries: 0 })
-  const leaveClient = createClient({ ...clientOptions, clock })
   const traits = {
     connectionless: true,
     workerGroup: workerGroupOf(address),
     ...(address === undefined && { gateway: true }),
   }
-  warnIfTooLarge({ id, address, meta, ...traits }, log)
+  // A drain sends the largest registration.
+  requireWithinLimit({ id, address, meta, ...traits, ...DRAINING })
+  let hasWarnedOfHttp = false
+  const live = isLive ? startLive() : undefined
+  // The lease keeper retries a renewal itself, but not the leave notice.
+  const client = createClient({ ...clientOptions, ...(live && { fetch: live.fetch }), clock, retries: 0 })
+  const leaveClient = createClient({ ...clientOptions, clock })
   const lease = createLeaseKeeper({
     client: { register, leave: (own, rest) => leaveClient.leave(own, rest) },
     source: 'function',
@@ -96,6 +100,7 @@ export async function join(options: JoinOptions): Promise<Cluster> {
   const started = foreground.sleep(START_MS, starting.signal)
   // A handler may use the result of `join`, so it waits until the caller has that.
   const returned = started.then(() => foreground.sleep(1, running.signal))
+  let hasLease = false
   let draining: Promise<void> | undefined
   let leaving: Promise<void> | undefined
   const cluster: ClusterState & Cluster = {
@@ -112,6 +117,7 @@ export async function join(options: JoinOptions): Promise<Cluster> {
     try {
       const registration = { ...own, ...traits, ...(draining && DRAINING) }
       const registered = await client.register(registration, { signal, members: true, since: view.listing() })
+      hasLease = true
       // The list is absent if a proxy has dropped the Prefer header, or if the token may not read it.
       view.receive(registered.listing ?? (await client.members({ signal })))
       starting.abort()
@@ -119,10 +125,15 @@ export async function join(options: JoinOptions): Promise<Cluster> {
     } catch (cause) {
       signal?.throwIfAborted()
       view.fail(cause)
+      if (isRefused()) starting.abort()
       throw cause
     } finally {
       live?.resume(view.listing()?.revision)
     }
+  }
+
+  function isRefused(): boolean {
+    return REFUSAL.test(cluster.error?.code ?? '')
   }
 
   function startLive(): LiveTransport | undefined {
@@ -171,12 +182,19 @@ export async function join(options: JoinOptions): Promise<Cluster> {
 
   void lease.keep(renewing.signal)
   await started
-  return cluster
+  const { error } = cluster
+  if (error === undefined || !isRefused()) return cluster
+  renewing.abort()
+  running.abort()
+  // A token without the `read` scope can register, and the peers must not call a service that does not start.
+  if (hasLease) await leave()
+  throw error
 }
 
 /** The limit of `meta` counts characters, and that of the function counts bytes. */
-function warnIfTooLarge(body: object, log: Log): void {
-  const bytes = new TextEncoder().encode(JSON.stringify(body)).length
+function requireWithinLimit(registration: object): void {
+  const bytes = new TextEncoder().encode(JSON.stringify(registration)).length
   if (bytes <= MAX_REGISTRATION_BYTES) return
-  log.warn({}, `the registration has ${bytes} bytes, and the function accepts ${MAX_REGISTRATION_BYTES}: shorten meta`)
+  const fact = `the registration has ${bytes} bytes, and the function accepts ${MAX_REGISTRATION_BYTES}`
+  throw new RollcallError('config', `Cannot join: ${fact}. Shorten meta.`)
 }

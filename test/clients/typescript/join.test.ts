@@ -2,6 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { join } from '../../../clients/typescript/index.ts'
 import { complete, createMemoryLog, failing } from '../../support/scripted.ts'
+import { buildApp } from '../../../functions/api/app.ts'
+import { authFor } from '../../support/serve-process.ts'
 import { OPTIONS, openServices } from './services.ts'
 
 const RENEWAL_MS = 12_000
@@ -14,11 +16,16 @@ const OUTAGES = {
 }
 
 const messagesOf = ({ log }) => log.lines.map(({ message }) => message)
-const refusal = (status, code) => Response.json({ type: '', title: '', status, code, detail: 'No.' }, { status })
 
 function seeded() {
   let state = 1
   return () => (state = (state * 48_271) % 2_147_483_647) / 2_147_483_647
+}
+
+/** Builds a function that accepts only the token `good`, by default with all scopes. */
+function withToken(entry = {}) {
+  const auth = authFor('good').map((each) => ({ topologies: '*', nodes: '*', ...each, ...entry }))
+  return (options) => buildApp({ ...options, auth })
 }
 
 describe('the start of a service', () => {
@@ -38,12 +45,17 @@ describe('the start of a service', () => {
   for (const url of [undefined, null, '', ' \n']) {
     it(`runs alone with the url ${JSON.stringify(url)}, validates nothing else, and says so once`, async () => {
       const log = createMemoryLog()
-      const cluster = await join({ url, log, address: { host: '0.0.0.0' }, token: 1 })
+      const cluster = await join({ url, log, address: { host: '0.0.0.0' }, token: url })
       await cluster.leave()
       assert.deepEqual([cluster.self, cluster.peers, cluster.error], [undefined, [], undefined])
       assert.deepEqual(messagesOf({ log }), ['no url is set, so this service runs alone'])
     })
   }
+
+  it('rejects a token without a url, and does not show the token', async () => {
+    const message = /^(?!.*secret).*token is set, but url is not/
+    await assert.rejects(join({ ...OPTIONS, url: ' ', token: 'secret' }), { code: 'config', message })
+  })
 
   it('rejects an option that can never work, and shows no secret', async () => {
     const hosts = ['0.0.0.0', '::', '[::]', '224.0.0.1', '10.0.0.1:80', 'http://a', 'a b', '', undefined]
@@ -64,6 +76,8 @@ describe('the start of a service', () => {
       ['address.host', { address: undefined }],
       ['topology', { topology: undefined }],
       ['name', { name: 'my api' }],
+      ['live', { live: 'false' }],
+      ['onChange', { onChange: {} }],
     ]
     for (const [option, change] of wrong) {
       const message = new RegExp(`^Cannot join: ${option} is (?!.*secret).*\\. Pass `)
@@ -81,18 +95,53 @@ describe('the start of a service', () => {
     assert.deepEqual(peer.cluster.peers, [self])
   })
 
-  it('warns if meta has few enough characters, but too many bytes for the function', async (t) => {
+  it('rejects meta that has few enough characters, but too many bytes for the function', async (t) => {
     const world = openServices(t)
     const metaOf = (count) => ({ a: '語'.repeat(1_000), b: '語'.repeat(count) })
-    const starts = [world.start(1, { meta: metaOf(300) }), world.start(2, { meta: metaOf(500) })]
-    const [fitting, large] = await Promise.all([...starts, world.clock.advance(5_000)])
-    assert.deepEqual([fitting.log.lines, large.cluster.error.code], [[], 'body_too_large'])
-    assert.match(messagesOf(large)[0], /has 4\d{3} bytes, .* 4096: shorten meta/)
+    assert.equal((await world.start(1, { meta: metaOf(300) })).cluster.error, undefined)
+    const message = /has 4\d{3} bytes, .* 4096\. Shorten meta/
+    await assert.rejects(world.start(2, { meta: metaOf(500) }), { code: 'config', message })
   })
 
-  it('warns of an unknown option', async (t) => {
-    const service = await openServices(t).start(1, { node: 'api@10.0.0.1' })
-    assert.deepEqual(messagesOf(service), ['join ignores the unknown option node'])
+  it('rejects an unknown option, also if it would run alone', async () => {
+    for (const options of [{ ...OPTIONS, fetch: OUTAGES.refuses, node: 'api@10.0.0.1' }, { URL: OPTIONS.url }]) {
+      await assert.rejects(join(options), { code: 'config', message: /unknown option (node|URL)\. .* url, / })
+    }
+  })
+
+  for (const [code, change, entry, topology] of [
+    ['unauthenticated', { token: undefined }],
+    ['unauthenticated', { token: 'revoked' }],
+    ['verb_forbidden', {}, { verbs: ['read'] }],
+    ['topology_forbidden', {}, { topologies: ['jobs'] }],
+    ['node_forbidden', {}, { nodes: 'api@*' }],
+    ['unknown_topology', { topology: 'wbe' }],
+    ['no_registry', {}, {}, { sources: [STATIC] }],
+  ] as const) {
+    it(`rejects at once with ${code} for ${JSON.stringify({ ...change, ...entry })}, and sends no more`, async (t) => {
+      const world = openServices(t, { topology, build: withToken(entry) })
+      const fetch = t.mock.fn(world.fetch)
+      await assert.rejects(world.start(1, { token: 'good', fetch, ...change }), { code })
+      await world.clock.advance(60_000)
+      assert.equal(fetch.mock.callCount(), 1)
+    })
+  }
+
+  it('rejects a token that may register but not read, and withdraws the registration', async (t) => {
+    const world = openServices(t, { build: withToken({ verbs: ['register'] }) })
+    const fetch = t.mock.fn(world.fetch)
+    await assert.rejects(world.start(1, { token: 'good', fetch }), { code: 'verb_forbidden' })
+    const statuses = fetch.mock.calls.map(async (call) => `${call.arguments[1].method} ${(await call.result).status}`)
+    assert.deepEqual(await Promise.all(statuses), ['PUT 200', 'GET 403', 'DELETE 200'])
+  })
+
+  it("resolves after 5 s if a proxy refuses it with the function's status", async (t) => {
+    for (const status of [401, 403, 404]) {
+      const world = openServices(t)
+      world.outage = async () => new Response('<h1>No</h1>', { status })
+      const [service] = await Promise.all([world.start(1), world.clock.advance(5_000)])
+      assert.equal(service.cluster.error.code, `http_${status}`)
+    }
   })
 
   for (const [fault, outage] of Object.entries(OUTAGES)) {
@@ -113,25 +162,17 @@ describe('the start of a service', () => {
     })
   }
 
-  it('reports a wrong token, and takes a new one from readToken', async (t) => {
-    const world = openServices(t)
-    world.outage = (url, init) =>
-      init.headers.Authorization === 'Bearer good' ? world.fetch(url, init) : refusal(401, 'unauthenticated')
+  it('keeps running if its token is revoked later, and takes a new one from readToken', async (t) => {
+    const world = openServices(t, { build: withToken() })
     await world.start(1, { token: 'good\r\n' })
-    let token = 'revoked'
-    const [service] = await Promise.all([world.start(2, { readToken: async () => token }), world.clock.advance(5_000)])
-    assert.equal(service.cluster.error.code, 'unauthenticated')
+    let token = 'good'
+    const service = await world.start(2, { readToken: async () => token })
+    token = 'revoked'
+    await world.clock.advance(RENEWAL_MS)
+    assert.deepEqual([service.cluster.error.code, service.ports()], ['unauthenticated', [1]])
     token = 'good'
     await world.clock.advance(RENEWAL_MS)
-    assert.deepEqual(service.ports(), [1])
-  })
-
-  it('reports a token that may not read the members', async (t) => {
-    const world = openServices(t)
-    world.outage = (url, init) =>
-      init.method === 'GET' ? refusal(403, 'verb_forbidden') : world.fetch(url, { ...init, headers: {} })
-    const [service] = await Promise.all([world.start(1), world.clock.advance(5_000)])
-    assert.equal(service.cluster.error.code, 'verb_forbidden')
+    assert.deepEqual([service.cluster.error, service.ports()], [undefined, [1]])
   })
 })
 

@@ -213,9 +213,3 @@ it('a service becomes live once the obstacle has gone', async (t) => {
   await world.clock.advance(8 * RENEWAL_MS)
   await assertSeeChanges(world, services)
 })
-
-it('live that is not a boolean is ignored with a warning', async (t) => {
-  const world = openLiveServices(t)
-  const service = await world.start(1, { live: 'false' })
-  assert.deepEqual([world.links, messagesOf(service)], [[], ['join ignores live, because it is not true or false']])
-})
