@@ -70,7 +70,7 @@ function unauthenticatedSources(topologies: Config['topologies']): string[] {
 
 /** Whether others on the network can tamper with a source: its responses are neither encrypted nor local to this machine. */
 function isUnauthenticated({ kind, options }: SourceConfig): boolean {
-  if (kind === 'gossip') return options.secret === undefined || options.wire === 'libcluster'
+  if (kind === 'gossip') return options.wire === 'libcluster'
   if (kind === 'postgres') {
     const servers = serversOf(options as unknown as PostgresOptions)
     return servers.some(({ host, isVerified }) => !isVerified && host !== '' && !isLoopback(host.replace(/:\d+$/, '')))

@@ -63,6 +63,12 @@ export function ruleError(message: string, ...path: string[]) {
   return { path, error: message, params: { explain: () => message } satisfies IssueParams }
 }
 
+/** Like {@link ruleError}, for a missing option. It is reported also if another option of the map is invalid. */
+export function missingError(message: string, option: string) {
+  const isMap = ({ value }: { value: unknown }) => typeof value === 'object' && value !== null && !Array.isArray(value)
+  return { ...ruleError(message, option), when: isMap }
+}
+
 /** Creates a config error: `<file>: <path>: <sentence>`. */
 export function configError(
   file: string,
@@ -141,7 +147,11 @@ export function isDatabaseUrl(path: ConfigPath): boolean {
 }
 
 /** Creates the error for the most likely cause. An unknown key comes first, since it is often a misspelled required key. */
-export function explainIssues(file: string, issues: readonly z.core.$ZodIssue[], raw: unknown): RollcallError {
+export function explainIssues(
+  file: string,
+  issues: readonly z.core.$ZodIssue[],
+  raw: unknown,
+): RollcallError & OptionErrorFields {
   const inner = issues.flatMap(innermost)
   const chosen = inner.find(({ code }) => code === 'unrecognized_keys') ?? inner[0]
   const { path: parent = [], message = '', code = 'custom', expected, params } = (chosen ?? {}) as AnyIssue

@@ -5,6 +5,7 @@ import { excerpt } from '../common/excerpt.ts'
 import type { Member } from '../model/member.ts'
 import { nodeName, parseIpv4, parseIpv6 } from '../model/node-name.ts'
 import { AWS_REGION, needsHttps } from '../schema/editor-rules.ts'
+import { missingError } from '../schema/errors.ts'
 import { awsOptions } from './aws.ts'
 import { withTls } from './base-url.ts'
 import type { SourceDescription } from './description.ts'
@@ -16,12 +17,15 @@ export type Ec2Options = z.infer<typeof ec2OptionsSchema>
 
 // An instance has at most 50 tags, and a request has a similar limit for filters.
 const MAX_TAGS = 50
+const NO_TAGS =
+  'without tags, the nodes would dial every instance in the region. ' +
+  'Add a filter like tags: { cluster: web }, or write tags: {} to list them all.'
 
 /** The schema of the `ec2` source's options. */
 export const ec2OptionsSchema = z
   .strictObject({
     ...awsOptions,
-    tags: z._default(
+    tags: z.optional(
       z
         .record(z.string().check(z.minLength(1), z.maxLength(128)), z.nullable(z.string().check(z.maxLength(256))))
         .check(
@@ -29,11 +33,13 @@ export const ec2OptionsSchema = z
             error: `expected at most ${MAX_TAGS} tags (the limit of EC2)`,
           }),
         ),
-      {},
     ),
     address: z._default(z.enum(['private', 'public', 'ipv6', 'dns']), 'private'),
   })
-  .check(withTls('endpoint'))
+  .check(
+    withTls('endpoint'),
+    z.refine(({ tags }) => tags !== undefined, missingError(NO_TAGS, 'tags')),
+  )
 
 /** Describes the `ec2` source for editors, the reference and the tests. */
 export function describeEc2(): SourceDescription {
@@ -41,13 +47,13 @@ export function describeEc2(): SourceDescription {
     summary: 'EC2 instances. Replaces libcluster_ec2.',
     example: '{ region: eu-west-1, tags: { cluster: web, stage: null } }',
     options: {
-      tags: "Tags to filter by. Values may have * and ? wildcards; null means this instance's value. Default: all instances in the region.",
+      tags: "Tags to filter by. Values may have * and ? wildcards; null means this instance's value. {} lists every instance in the region.",
       address: "The address in node names. private follows this node's IP family; dns is the private DNS name.",
     },
     common: ['tags'],
     secrets: [],
     shown: ['tags'],
-    rule: needsHttps('endpoint'),
+    rule: { ...needsHttps('endpoint'), required: ['tags'] },
     optionRules: { region: AWS_REGION, tags: { maxProperties: 50 } },
   }
 }

@@ -1,9 +1,8 @@
 // The options of the `gossip` source, its heartbeat format, and the table of nodes that were recently heard. The `postgres` source uses the same
 // table. Sockets and encryption are in agent/plugins/gossip/.
 //
-// Each node announces itself at a fixed interval. An authenticated heartbeat carries a timestamp, and the table keeps these invariants:
-// - A heartbeat without a timestamp can add a node, but never mark one as leaving.
-// - A timestamp must be newer than the node's last one and within the clock tolerance, which bounds replay attacks.
+// Each node announces itself at a fixed interval. Only an authenticated heartbeat can say that a node leaves. It has a
+// timestamp, which must be newer than the node's last one and within the clock tolerance. That bounds replay attacks.
 import * as z from 'zod/mini'
 import { durationSchema } from '../schema/duration.ts'
 import { parseJson } from '../common/json.ts'
@@ -11,7 +10,7 @@ import { type Member } from '../model/member.ts'
 import { nodeNameSchema, portNumber } from '../model/member-schema.ts'
 import { IPV4, type NodeName, parseIpv4 } from '../model/node-name.ts'
 import { has, HEARTBEAT, when, without } from '../schema/editor-rules.ts'
-import { ruleError } from '../schema/errors.ts'
+import { missingError, ruleError } from '../schema/errors.ts'
 import { name, text } from '../schema/fields.ts'
 import type { SourceDescription } from './description.ts'
 
@@ -35,6 +34,7 @@ export const heartbeat = z._default(
 const clusterName = z
   .string()
   .check(z.regex(/^[!-~]{1,64}$/, { error: 'expected 1 to 64 printable ASCII characters without a space' }))
+const NO_SECRET = 'without a secret, any host on the network can add nodes. Add secret: "${GOSSIP_SECRET}".'
 
 /** The schema of the `gossip` source's options. */
 export const gossipOptionsSchema = z
@@ -52,6 +52,7 @@ export const gossipOptionsSchema = z
     wire: z._default(z.enum(['rollcall', 'libcluster']), 'rollcall'),
   })
   .check(
+    z.refine(({ wire, secret }) => wire === 'libcluster' || secret !== undefined, missingError(NO_SECRET, 'secret')),
     z.refine(({ broadcast, group }) => broadcast || group === undefined || isMulticast(group), {
       path: ['group'],
       error: 'expected a multicast group, 224.0.0.0 to 239.255.255.255',
@@ -84,7 +85,7 @@ export function describeGossip(): SourceDescription {
       ttl: 'The hop limit; 1 stays on the local network.',
       broadcast: 'Broadcast instead of multicast.',
       secret:
-        "A shared secret (see `rollcall token`) that encrypts datagrams, and authenticates all but libcluster's. Without it, anyone on the network can add nodes, and nodes cannot announce a shutdown.",
+        "A shared secret (see `rollcall token`) that encrypts datagrams, and authenticates all but libcluster's. Required, except with wire: libcluster.",
       cluster: "The cluster name. Other clusters' nodes are ignored.",
       heartbeat: 'The heartbeat interval. A new node finds all others within this time. A duration of 100ms to 30s.',
       wire: 'The datagram format.',
@@ -97,6 +98,7 @@ export function describeGossip(): SourceDescription {
         when(has('broadcast', true), { properties: { group: { not: { pattern: multicast } } } }),
         when(has('broadcast', false, true), { properties: { group: { pattern: `${multicast}|\\$\\{` } } }),
         when(has('wire', 'libcluster'), without('cluster')),
+        when(has('wire', 'rollcall', true), { required: ['secret'] }),
       ],
     },
     optionRules: { group: { pattern: IPV4.source }, bind: { pattern: IPV4.source }, heartbeat: HEARTBEAT },
@@ -160,11 +162,11 @@ export function parseHeartbeat(body: string): { heartbeat: Required<Heartbeat>; 
 /** The nodes that were recently heard. Heartbeats add nodes, and silence removes them. */
 export interface HeartbeatTable {
   /**
-   * Records a heartbeat. `news`: the list has changed. `known`: it has not. `old`: the heartbeat is a duplicate, late or replayed.
-   * `skewed`: its stamp is too far from this clock. `unauthenticated`: it says that the node leaves, without a stamp. `full`: the limit is reached.
-   * The last four record nothing.
+   * Records a heartbeat. `changed`: the list has changed. `known`: it has not. `old`: the heartbeat is a duplicate,
+   * late or replayed. `skewed`: its stamp is too far from this clock. `full`: the limit is reached. The last three
+   * record nothing.
    */
-  note(heartbeat: Heartbeat, now: number): 'changed' | 'known' | 'old' | 'skewed' | 'unauthenticated' | 'full'
+  note(heartbeat: Heartbeat, now: number): 'changed' | 'known' | 'old' | 'skewed' | 'full'
   /** Returns the nodes that were heard within `heardMs`, in the order of their first heartbeat. */
   members(now: number): Member[]
   /** Deletes entries that are not listed now and whose heartbeats are too old to be replayed. */
@@ -195,8 +197,6 @@ export function createHeartbeatTable({
   return {
     note({ node, status, stamp }, now) {
       const entry = entries.get(node)
-      // Anybody can send a heartbeat without a stamp. It may add a node, but not remove one.
-      if (stamp === undefined && status === 'leaving') return 'unauthenticated'
       if (stamp !== undefined && Math.abs(stamp.at - now) > CLOCK_TOLERANCE_MS) return 'skewed'
       if (entry?.stamp !== undefined && stamp !== undefined && !isLater(stamp, entry.stamp)) return 'old'
       if (entry === undefined) {

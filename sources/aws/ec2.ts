@@ -84,7 +84,9 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
       )
       context.signal.throwIfAborted()
       const { members, warnings } = collect(entries)
-      const tags = Object.entries(options.tags).map(([tag, value]) => `${tag}=${value ?? "(this instance's value)"}`)
+      const tags = Object.entries(options.tags ?? {}).map(
+        ([tag, value]) => `${tag}=${value ?? "(this instance's value)"}`,
+      )
       return {
         source: context.source,
         at,
@@ -134,7 +136,7 @@ export function createEc2Source({ env = process.env, pageSize = PAGE_SIZE }: Ec2
   /** Resolves each tag to its configured value, or else to this instance's value. */
   async function tagsOf(request: Ec2Request): Promise<Record<string, string>> {
     const tags: Record<string, string> = {}
-    for (const [tag, value] of Object.entries(request.options.tags)) {
+    for (const [tag, value] of Object.entries(request.options.tags ?? {})) {
       tags[tag] = value ?? literally(await ownValue(tag, request))
     }
     return tags

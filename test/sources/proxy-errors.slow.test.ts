@@ -16,7 +16,7 @@ withCredentials()
 const SOURCES = {
   http: (url: string) => ({ url, node: '{name}' }),
   dns: (server: string) => ({ server, query: 'web.test' }),
-  ec2: (endpoint: string) => ({ endpoint, region: 'eu-west-1' }),
+  ec2: (endpoint: string) => ({ endpoint, region: 'eu-west-1', tags: {} }),
   cloudmap: (endpoint: string) => ({ endpoint, region: 'eu-west-1', namespace: 'prod', service: 'web' }),
   consul: (url: string) => ({ url, service: 'web' }),
   rancher: (url: string) => ({ url }),

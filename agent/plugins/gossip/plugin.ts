@@ -33,21 +33,19 @@ const LEAVE_DATAGRAMS = 3
 const LEAVE_PAUSE_MS = 50
 const REASON = 'gossip lists only nodes that send heartbeats, and a silent node may still be running'
 
-const WARNINGS: Record<Exclude<DropReason, 'other_cluster'> | 'skewed' | 'unauthenticated' | 'full' | 'flood', string> =
-  {
-    plain: 'ignoring gossip without a secret: give the sender the secret',
-    sealed: 'ignoring gossip with a secret, or in an unknown format: give this node the secret',
-    other_secret: 'ignoring gossip with another secret: give all nodes the same secret',
-    other_wire: 'ignoring gossip in the other wire format: give all nodes the same wire',
-    other_version: 'ignoring gossip in another version of the protocol: run the same rollcall version on all nodes',
-    undistributed: 'ignoring gossip from nonode@nohost: start it with a name (RELEASE_DISTRIBUTION=name)',
-    malformed:
-      'ignoring a datagram that is not gossip or has an invalid node name: another program may be using the port',
-    skewed: 'ignoring gossip from a node whose clock differs by more than 5 minutes: synchronize both clocks with NTP',
-    unauthenticated: 'ignoring a leave notice without a secret, because any host could send it: set a secret',
-    full: 'too many nodes gossip, ignoring new ones: set a secret, or give each cluster its own port',
-    flood: 'too many datagrams, dropping them until the next heartbeat: find the program that floods the port',
-  }
+const WARNINGS: Record<Exclude<DropReason, 'other_cluster'> | 'skewed' | 'full' | 'flood', string> = {
+  plain: 'ignoring gossip without a secret: give the sender the secret',
+  sealed: 'ignoring gossip with a secret, or in an unknown format: give this node the secret',
+  other_secret: 'ignoring gossip with another secret: give all nodes the same secret',
+  other_wire: 'ignoring gossip in the other wire format: give all nodes the same wire',
+  other_version: 'ignoring gossip in another version of the protocol: run the same rollcall version on all nodes',
+  undistributed: 'ignoring gossip from nonode@nohost: start it with a name (RELEASE_DISTRIBUTION=name)',
+  malformed:
+    'ignoring a datagram that is not gossip or has an invalid node name: another program may be using the port',
+  skewed: 'ignoring gossip from a node whose clock differs by more than 5 minutes: synchronize both clocks with NTP',
+  full: 'too many nodes gossip, ignoring new ones: set a secret, or give each cluster its own port',
+  flood: 'too many datagrams, dropping them until the next heartbeat: find the program that floods the port',
+}
 
 /** What a source keeps from one watch to the next. */
 interface GossipState {
@@ -126,7 +124,7 @@ function createListener(gossip: Gossip, onChange: () => void): HeartbeatListener
     if (node === self) return channel.noteEcho(from)
     const what = nodes.note(heartbeat, now())
     if (what === 'changed') onChange()
-    if (what === 'full' || what === 'unauthenticated') warnOnce(what, from, { node })
+    if (what === 'full') warnOnce(what, from, { node })
     if (what === 'skewed') warnOnce(what, from, { node, aheadMs: aheadMs(heartbeat, now()) })
   }
 
@@ -200,7 +198,9 @@ function nextHeartbeat(node: NodeName, { state, context }: Gossip): Required<Hea
 }
 
 function wireOf(options: GossipOptions): Wire {
-  return options.wire === 'libcluster' ? createLibclusterWire(options) : createRollcallWire(options)
+  if (options.wire === 'libcluster') return createLibclusterWire(options)
+  // The schema requires the secret for this format.
+  return createRollcallWire({ ...options, secret: options.secret as string })
 }
 
 function aheadMs({ stamp }: Heartbeat, now: number): number {

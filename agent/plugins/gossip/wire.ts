@@ -3,7 +3,7 @@ import { encodeHeartbeat, type Heartbeat, parseHeartbeat } from '../../../core/s
 
 /** Encodes heartbeats as datagrams, and decodes them. `decode` does not throw, whatever the datagram holds. */
 export interface Wire {
-  /** Undefined if the format cannot express the heartbeat: only datagrams with a secret, and not libcluster's, can say `leaving`. */
+  /** Undefined if the format cannot express the heartbeat: libcluster's cannot say `leaving`. */
   readonly encode: (heartbeat: Required<Heartbeat>) => Uint8Array | undefined
   readonly decode: (datagram: Uint8Array) => DecodedDatagram
 }
@@ -21,32 +21,22 @@ export const ROLLCALL_MAGIC = Buffer.from('rollcall')
 export const LIBCLUSTER_MAGIC = Buffer.from('heartbeat::')
 
 const VERSION = 1
-const PLAIN = 0
 const SEALED = 1
-const HEAD_BYTES = ROLLCALL_MAGIC.length + 2
+const HEAD = Buffer.concat([ROLLCALL_MAGIC, Buffer.of(VERSION, SEALED)])
+const HEAD_BYTES = HEAD.length
 const NONCE_BYTES = 12
 const TAG_BYTES = 16
 const CIPHER = 'aes-256-gcm'
 
 /**
- * Creates rollcall's own format. A datagram is `rollcall`, a version, 0 (plain) or 1 (encrypted), and then a JSON body. An encrypted body is a
+ * Creates rollcall's own format. A datagram is `rollcall`, a version, 1 (encrypted), and then a JSON body as a
  * nonce, the text in AES-256-GCM and its tag. The bytes before the nonce are the associated data. The key is HKDF-SHA256 (RFC 5869) of the
  * secret.
  */
-export function createRollcallWire({
-  secret,
-  cluster = '',
-}: {
-  secret?: string | undefined
-  cluster?: string | undefined
-}): Wire {
-  const key = secret === undefined ? undefined : keyOf(secret)
+export function createRollcallWire({ secret, cluster = '' }: { secret: string; cluster?: string | undefined }): Wire {
+  const key = keyOf(secret)
   return {
-    encode(heartbeat) {
-      const body = Buffer.from(encodeHeartbeat(heartbeat, cluster))
-      if (key !== undefined) return seal(key, body)
-      return heartbeat.status === 'leaving' ? undefined : Buffer.concat([headOf(PLAIN), body])
-    },
+    encode: (heartbeat) => seal(key, Buffer.from(encodeHeartbeat(heartbeat, cluster))),
 
     decode(datagram) {
       const bytes = Buffer.from(datagram.buffer, datagram.byteOffset, datagram.byteLength)
@@ -55,16 +45,13 @@ export function createRollcallWire({
       }
       const [version, form] = bytes.subarray(ROLLCALL_MAGIC.length)
       if (version !== VERSION) return { refused: 'other_version' }
-      if (form !== PLAIN && form !== SEALED) return { refused: 'malformed' }
-      if (form === PLAIN && key !== undefined) return { refused: 'plain' }
-      if (form === SEALED && key === undefined) return { refused: 'sealed' }
-      const body = key === undefined ? bytes.subarray(HEAD_BYTES) : unseal(key, bytes)
+      if (form !== SEALED) return { refused: 'plain' }
+      const body = unseal(key, bytes)
       if (body === undefined) return { refused: 'other_secret' }
       const parsed = parseHeartbeat(body.toString())
       if (parsed === undefined) return { refused: 'malformed' }
       if (parsed.cluster !== cluster) return { refused: 'other_cluster' }
-      const { stamp, ...unauthenticated } = parsed.heartbeat
-      return { heartbeat: key === undefined ? unauthenticated : { ...unauthenticated, stamp } }
+      return { heartbeat: parsed.heartbeat }
     },
   }
 }
@@ -72,10 +59,6 @@ export function createRollcallWire({
 /** Whether the datagram begins with these bytes. */
 export function startsWith(bytes: Buffer, magic: Buffer): boolean {
   return bytes.subarray(0, magic.length).equals(magic)
-}
-
-function headOf(form: number): Buffer {
-  return Buffer.concat([ROLLCALL_MAGIC, Buffer.of(VERSION, form)])
 }
 
 function keyOf(secret: string): Buffer {
@@ -90,10 +73,9 @@ function keyOf(secret: string): Buffer {
  * every 5 s need 8 months for as many datagrams.
  */
 function seal(key: Buffer, body: Buffer): Buffer {
-  const head = headOf(SEALED)
   const nonce = randomBytes(NONCE_BYTES)
-  const cipher = createCipheriv(CIPHER, key, nonce, { authTagLength: TAG_BYTES }).setAAD(head)
-  return Buffer.concat([head, nonce, cipher.update(body), cipher.final(), cipher.getAuthTag()])
+  const cipher = createCipheriv(CIPHER, key, nonce, { authTagLength: TAG_BYTES }).setAAD(HEAD)
+  return Buffer.concat([HEAD, nonce, cipher.update(body), cipher.final(), cipher.getAuthTag()])
 }
 
 function unseal(key: Buffer, bytes: Buffer): Buffer | undefined {

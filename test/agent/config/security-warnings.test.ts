@@ -22,7 +22,7 @@ test('a source whose responses others can change is named, unless something limi
     { dns: { query: 'web.internal', server: 'udp://10.0.0.2' } },
     { function: { url: 'http://rollcall.internal' } },
     { consul: { service: 'web', url: 'http://10.0.0.2:8500' } },
-    { gossip: {} },
+    { gossip: { wire: 'libcluster' } },
     { postgres: { url: 'postgres://app:secret@127.0.0.1,10.0.0.2:5432/app?sslmode=no-verify' } },
     { gossip: { wire: 'libcluster', secret: 'a secret of all nodes' } },
   ]
@@ -61,7 +61,6 @@ test('a paste error in a secret is named without quoting the secret, also on loo
       new RegExp(`^The cookie has ${pasteError}, .*$`),
     )
   }
-  assert.equal(causes(source, { beam: { cookie: '$TARTS_WITH_A_DOLLAR' }, self: 'app@127.0.0.1' }), '')
   assert.match(causes({ gossip: { secret: `${COOKIE}\n` } }), /^The secret of web\/gossip has a line break at the end/)
 })
 

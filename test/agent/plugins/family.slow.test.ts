@@ -18,7 +18,7 @@ const SERVERS: Readonly<Record<string, (t: TestContext) => Promise<Record<string
   async ec2(t) {
     const page = ec2Page([{ id: 'i-01', ip: IPV4 }])
     const body = page.replace('</privateIpAddress>', `</privateIpAddress><ipv6Address>${IPV6}</ipv6Address>`)
-    return { region: 'eu-west-1', endpoint: (await serveAws(t, () => ({ body }))).url }
+    return { region: 'eu-west-1', tags: {}, endpoint: (await serveAws(t, () => ({ body }))).url }
   },
   async cloudmap(t) {
     const Attributes = { AWS_INSTANCE_IPV4: IPV4, AWS_INSTANCE_IPV6: IPV6 }

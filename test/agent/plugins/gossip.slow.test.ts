@@ -10,7 +10,12 @@ import { createRollcallWire, type DecodedDatagram } from '../../../agent/plugins
 import { createGossipSource, type GossipSeams } from '../../../agent/plugins/gossip/source.ts'
 import { openSource } from '../../../agent/plugins/open.ts'
 import type { Observation } from '../../../core/model/member.ts'
-import { type Heartbeat, CLOCK_TOLERANCE_MS, gossipOptionsSchema } from '../../../core/sources/gossip.ts'
+import {
+  type Heartbeat,
+  CLOCK_TOLERANCE_MS,
+  encodeHeartbeat,
+  gossipOptionsSchema,
+} from '../../../core/sources/gossip.ts'
 import { CONTRACT_NOW } from '../../contract/http-contract.ts'
 import { sourceContract, type Fixture } from '../../contract/source-contract.ts'
 import { createFakeLog } from '../../support/fakes.ts'
@@ -20,7 +25,7 @@ import { random } from '../../support/rounds.ts'
 import { contextOf, errorOf } from '../../support/observations.ts'
 
 const SECRET = 'correct horse battery staple'
-const interfaceOnly = { interface: '127.0.0.1' }
+const interfaceOnly = { interface: '127.0.0.1', secret: SECRET }
 const fast = { ...interfaceOnly, heartbeat: '100ms' }
 const TIMEOUT = { timeout: 120_000 }
 
@@ -38,9 +43,14 @@ function beatOf(
 /** The datagram of a node in rollcall's own format. */
 function datagramOf(
   node: string,
-  { secret, cluster, ...beat }: { secret?: string; cluster?: string } & Parameters<typeof beatOf>[1] = {},
+  { secret = SECRET, cluster, ...beat }: { secret?: string; cluster?: string } & Parameters<typeof beatOf>[1] = {},
 ) {
   return createRollcallWire({ secret, cluster }).encode(beatOf(node, beat)) ?? assert.fail('expected words')
+}
+
+/** The node that has sent a datagram in rollcall's own format. */
+function senderOf(datagram: Uint8Array): string | undefined {
+  return createRollcallWire({ secret: SECRET }).decode(datagram).heartbeat?.node
 }
 
 interface Listening {
@@ -166,7 +176,10 @@ sourceContract({
     'a datagram of 60,000 bytes': (t) => responding(t, [Buffer.alloc(60_000), ...good]),
   },
   failing: {
-    'an interface that is not there': () => ({ options: { interface: 'none0' }, code: 'gossip_interface' }),
+    'an interface that is not there': () => ({
+      options: { ...interfaceOnly, interface: 'none0' },
+      code: 'gossip_interface',
+    }),
     'an address that is not there': () => ({ options: { ...interfaceOnly, bind: '203.0.113.1' }, code: 'gossip_bind' }),
     'a port that is taken': async (t) => {
       const holder = createSocket('udp4').bind(0)
@@ -185,10 +198,9 @@ sourceContract({
 
 describe('gossip', () => {
   for (const options of [
-    {},
     { secret: SECRET },
     { secret: SECRET, cluster: 'blue' },
-    { wire: 'libcluster' },
+    { wire: 'libcluster', secret: undefined },
     { wire: 'libcluster', secret: SECRET },
   ]) {
     test(`finds others by ${JSON.stringify(options)}`, TIMEOUT, async (t) => {
@@ -217,7 +229,7 @@ describe('gossip', () => {
     const { group, source } = await setUp(t)
     await source.until(() => group.received.length >= 3)
     await source.end()
-    const beats = group.received.map((datagram) => createRollcallWire({}).decode(datagram))
+    const beats = group.received.map((datagram) => createRollcallWire({ secret: SECRET }).decode(datagram))
     for (const heard of beats) assert.equal('heartbeat' in heard && heard.heartbeat.status, 'up')
   })
 
@@ -241,7 +253,7 @@ describe('gossip', () => {
       await turn()
     }
     await noted
-    for (const datagram of group.received) assert.match(datagram.toString(), /b@h/)
+    for (const datagram of group.received) assert.equal(senderOf(datagram), 'b@h')
   })
 
   test('rollcall look gives the nodes that it heard in its time', TIMEOUT, async (t) => {
@@ -264,7 +276,7 @@ describe('gossip', () => {
     do heard = names(await source.look(signal))
     while (heard.length === 0)
     assert.deepEqual(heard, ['b@h'])
-    assert.ok(group.received.every((datagram) => datagram.includes('b@h')))
+    assert.ok(group.received.every((datagram) => senderOf(datagram) === 'b@h'))
   })
 
   test('a lookup of an agent announces the node, and lasts one heartbeat', TIMEOUT, async (t) => {
@@ -277,7 +289,7 @@ describe('gossip', () => {
     do seen = await source.look(new AbortController().signal)
     while (seen.outcome === 'failed' && ['nothing_heard', 'gossip_deaf'].includes(seen.error.code))
     assert.equal(seen.outcome, 'partial')
-    assert.ok(group.received.some((datagram) => datagram.includes('a@h')))
+    assert.ok(group.received.some((datagram) => senderOf(datagram) === 'a@h'))
   })
 
   test('a node that leaves announces that to all, and continues to do so', TIMEOUT, async (t) => {
@@ -305,39 +317,19 @@ describe('gossip', () => {
     }
   })
 
-  for (const wire of ['rollcall', 'libcluster']) {
-    test(`a node that leaves sends nothing more in the format of ${wire} without a secret`, TIMEOUT, async (t) => {
-      const { group, source } = await setUp(t, { wire })
-      await source.until(() => group.received.length > 0)
-      await source.leave()
-      await source.next()
-      const before = group.received.length
-      for (let count = 0; count < 5; count++) assert.equal((await source.next()).outcome, 'partial')
-      assert.equal(group.received.length, before)
-    })
-  }
-
-  test('without a secret no datagram removes or silences a node, whatever it says and whenever', TIMEOUT, async (t) => {
-    const { group, source } = await setUp(t)
-    await group.receive()
-    const now = Date.now()
-    const details = Buffer.from(datagramOf('b@h', { at: now + 299_000 })).toString()
-    const forged = Buffer.from(details.replace('"up"', '"leaving"'))
-    await group.send(datagramOf('b@h', { at: now - 3_600_000 }))
-    await source.until(naming('b@h'))
-    await group.send(forged)
-    await group.send(datagramOf('c@h', { at: now + 299_000 }))
-    await source.until(naming('b@h', 'c@h'))
-    await group.send(forged)
-    await group.send(datagramOf('b@h', { at: now - 3_600_000 }))
+  test("a node that leaves sends nothing more in libcluster's format", TIMEOUT, async (t) => {
+    const { group, source } = await setUp(t, { wire: 'libcluster' })
+    await source.until(() => group.received.length > 0)
+    await source.leave()
+    await source.next()
     const before = group.received.length
-    assert.deepEqual(names(await source.until(() => group.received.length > before + 1)), ['b@h', 'c@h'])
-    assert.match(source.log.lines.join(), /leave notice without a secret/)
+    for (let count = 0; count < 5; count++) assert.equal((await source.next()).outcome, 'partial')
+    assert.equal(group.received.length, before)
   })
 
+  const unencrypted = Buffer.from(`rollcall\x01\x00${encodeHeartbeat(beatOf('b@h'), '')}`)
   const strangers: [string, Record<string, unknown>, Uint8Array, RegExp | undefined][] = [
-    ['one without a secret', { secret: SECRET }, datagramOf('b@h'), /without a secret/],
-    ['one with a secret', {}, datagramOf('b@h', { secret: SECRET }), /with a secret/],
+    ['one without a secret', {}, unencrypted, /without a secret/],
     ['one with another secret', { secret: SECRET }, datagramOf('b@h', { secret: 'x' }), /another secret/],
     ['one of another cluster', { cluster: 'a' }, datagramOf('b@h', { cluster: 'b' }), undefined],
     ['one of libcluster', {}, heartbeatOf('b@h'), /other wire/],
@@ -349,7 +341,7 @@ describe('gossip', () => {
     ],
     [
       'one of libcluster that is not distributed',
-      { wire: 'libcluster' },
+      { wire: 'libcluster', secret: undefined },
       heartbeatOf('nonode@nohost'),
       /nonode@nohost.*start it with a name/,
     ],
@@ -402,7 +394,7 @@ describe('gossip', () => {
     const group = await joinGroup(t)
     let isUp = true
     const interfaces = () => (isUp ? { lo: [LOOPBACK] } : {})
-    const options = { port: group.port, heartbeat: '100ms' }
+    const options = { port: group.port, heartbeat: '100ms', secret: SECRET }
     const source = listen(t, { options, self: 'a@h', seams: { interfaces } })
     await source.until(({ outcome }) => outcome === 'partial')
     isUp = false
@@ -419,7 +411,7 @@ describe('gossip', () => {
     const group = await joinGroup(t)
     let up: Record<string, object[]> = { tun0: [v4('203.0.113.7', '255.0.0.0', true)] }
     const source = listen(t, {
-      options: { port: group.port, heartbeat: '100ms' },
+      options: { port: group.port, heartbeat: '100ms', secret: SECRET },
       self: 'a@h',
       seams: { interfaces: () => up },
     })
@@ -517,7 +509,6 @@ describe('the datagrams', () => {
   })
 
   const wires = {
-    'rollcall, plain': createRollcallWire({}),
     'rollcall with a secret': createRollcallWire({ secret: SECRET }),
     'libcluster, plain': createLibclusterWire({}),
     'libcluster with a secret': createLibclusterWire({ secret: SECRET }),

@@ -69,7 +69,7 @@ describe('the message about a failure with a cause is one line of whole words', 
     rancher: (url) => ({ rancher: { url } }),
     http: (url) => ({ http: { url, host: '{ip}' } }),
     kubernetes: (server) => ({ kubernetes: { server, service: 'web', namespace: 'default' } }),
-    ec2: (endpoint) => ({ ec2: { endpoint, region: 'eu-west-1' } }),
+    ec2: (endpoint) => ({ ec2: { tags: {}, endpoint, region: 'eu-west-1' } }),
     cloudmap: (endpoint) => ({ cloudmap: { endpoint, region: 'eu-west-1', namespace: 'a', service: 'b' } }),
   }
   const answers: [string, number, string][] = [

@@ -154,7 +154,11 @@ describe('the query to EC2', () => {
   it('reads a tag without a value as null, as YAML does', () => {
     const { tags } = ec2OptionsSchema.parse({ tags: { cluster: null, stage: 'prod' } })
     assert.deepEqual(tags, { cluster: null, stage: 'prod' })
-    assert.deepEqual(ec2OptionsSchema.parse({}).tags, {})
+  })
+
+  it('lists the whole region only with an empty map of tags', () => {
+    assert.deepEqual(ec2OptionsSchema.parse({ tags: {} }).tags, {})
+    assert.match(ec2OptionsSchema.safeParse({}).error.issues[0].message, /tags: \{ cluster: web \}.*tags: \{\}/)
   })
 
   it('accepts as many tags as an instance can have', () => {
@@ -165,10 +169,10 @@ describe('the query to EC2', () => {
 
   it('goes only to a region that can be part of a host name', () => {
     for (const region of ['eu-west-1', 'us-gov-east-1', 'eusc-de-east-1', 'local']) {
-      assert.equal(ec2OptionsSchema.safeParse({ region }).success, true, region)
+      assert.equal(ec2OptionsSchema.safeParse({ region, tags: {} }).success, true, region)
     }
     for (const region of ['', 'eu-west-1.evil.test', 'a/b', 'a@b', 'EU', '-a', 'a-', 'a'.repeat(64)]) {
-      assert.equal(ec2OptionsSchema.safeParse({ region }).success, false, region)
+      assert.equal(ec2OptionsSchema.safeParse({ region, tags: {} }).success, false, region)
     }
   })
 })

@@ -16,13 +16,15 @@ import type { State } from '../../../core/plan/state.ts'
 const NOW = 1_700_000_000_000
 
 describe('the options of gossip', () => {
-  function parse(gossip: unknown) {
+  function parse(options: object) {
+    const gossip = { secret: 's', ...options }
     const config = parseConfig({ topologies: { web: { sources: [{ gossip }] } } }, { file: 'f', env: {} })
     return config.topologies.web?.sources[0]?.options
   }
 
   test('have the defaults of libcluster if it has them', () => {
     assert.deepEqual(parse({}), {
+      secret: 's',
       port: 45_892,
       bind: '0.0.0.0',
       ttl: 1,
@@ -32,7 +34,12 @@ describe('the options of gossip', () => {
     })
   })
 
+  test("need no secret with libcluster's format, which may have none", () => {
+    assert.equal(parse({ secret: undefined, wire: 'libcluster' }).secret, undefined)
+  })
+
   const invalid: [string, unknown, RegExp][] = [
+    ['a missing secret', { secret: undefined }, /gossip\.secret: .*Add secret: "\$\{GOSSIP_SECRET\}"/],
     [
       'an empty secret',
       { secret: '' },
@@ -169,15 +176,6 @@ describe('the list of heard nodes', () => {
       nodes.sweep(now)
       assert.match(nodes.note(heartbeat('a@h', at, 0, 'leaving'), now), /old|skewed/)
     }
-  })
-
-  test('has no node that leaves because of a heartbeat without a stamp, known or not', () => {
-    const nodes = createHeartbeatTable({ heardMs: 60_000 })
-    assert.equal(nodes.note({ node: 'a@h', status: 'leaving' }, NOW), 'unauthenticated')
-    assert.deepEqual(names(nodes, NOW), [])
-    nodes.note({ node: 'a@h', status: 'up' }, NOW)
-    assert.equal(nodes.note({ node: 'a@h', status: 'leaving' }, NOW + 1), 'unauthenticated')
-    assert.deepEqual(names(nodes, NOW + 1), ['a@h'])
   })
 
   test('recovers at the next heartbeat from recorded ones that are replayed to a new listener, and disconnects nobody', () => {

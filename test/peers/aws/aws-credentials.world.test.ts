@@ -47,7 +47,7 @@ suite('An agent without keys in its environment finds its credentials', {
 
   /** Runs `rollcall look` with EC2 at this address. */
   async function look(endpoint: string, env: Record<string, string>, program?: readonly [string, ...string[]]) {
-    const sources = [{ ec2: { region: 'eu-west-1', basename: 'app', endpoint, timeout: '1m' } }]
+    const sources = [{ ec2: { tags: {}, region: 'eu-west-1', basename: 'app', endpoint, timeout: '1m' } }]
     await writeFile(join(directory.path, 'rollcall.json'), JSON.stringify({ topologies: { web: { sources } } }))
     const options = { cwd: directory.path, env, ...(program && { program }) }
     const { stdout, stderr } = await runCli(['look', '--json', '--config', 'rollcall.json'], options)

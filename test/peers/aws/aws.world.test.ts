@@ -82,7 +82,7 @@ suite('The sources of AWS beside moto, over the wire', {
     const seen = await askEc2({ tags: { cluster: 'web', stage: 'prod' } })
     assert.deepEqual([seen.outcome, seen.members], ['complete', membersOf(web)], JSON.stringify(seen))
     assert.equal((await askEc2({ tags: { cluster: 'web' } })).members?.length, 5)
-    assert.equal((await askEc2({})).members?.length, 6)
+    assert.equal((await askEc2({ tags: {} })).members?.length, 6)
     assert.deepEqual(await askEc2({ tags: { cluster: 'other' } }), {
       source: 'ec2',
       at: 1_000,

@@ -31,7 +31,7 @@ withCredentials()
 function responding(reply: Parameters<typeof serveAws>[1], rest: object = {}): OpenFixture {
   return async (t) => {
     const { url, asked } = await serveAws(t, reply)
-    return { options: { region: 'eu-west-1', endpoint: url }, nodes: NODES, asked, ...rest }
+    return { options: { region: 'eu-west-1', tags: {}, endpoint: url }, nodes: NODES, asked, ...rest }
   }
 }
 
@@ -41,7 +41,7 @@ sourceContract({
   name: 'ec2',
   kind: 'ec2',
   load: () => createEc2Source({ env }),
-  http: { key: 'endpoint', options: { region: 'eu-west-1', timeout: '3m' } },
+  http: { key: 'endpoint', options: { region: 'eu-west-1', tags: {}, timeout: '3m' } },
   good: { region: 'eu-west-1', tags: { cluster: 'web', role: null }, address: 'ipv6', basename: 'app', timeout: '2s' },
   bad: {
     region: 'eu-west-1.evil.test',
@@ -109,12 +109,12 @@ sourceContract({
       return { ...fixture, options: { ...fixture.options, timeout: '50ms' } }
     },
     'no server at the endpoint': async () => ({
-      options: { region: 'eu-west-1', endpoint: await nowhere() },
+      options: { region: 'eu-west-1', tags: {}, endpoint: await nowhere() },
       code: 'unreachable',
     }),
     'no region': async (t) => {
       const { url } = await serveAws(t, () => ({ body: ec2Page(INSTANCES) }))
-      return { options: { endpoint: url }, code: 'no_region' }
+      return { options: { tags: {}, endpoint: url }, code: 'no_region' }
     },
     'the own tag where there is no metadata': async (t) => {
       const { url } = await serveAws(t, () => ({ body: ec2Page(INSTANCES) }))
@@ -133,7 +133,7 @@ function lookWith(
   options: object = {},
   context: Partial<SourceContext> = {},
 ) {
-  const given = source.options.parse({ endpoint: url, basename: 'app', timeout: '3m', ...options })
+  const given = source.options.parse({ endpoint: url, tags: {}, basename: 'app', timeout: '3m', ...options })
   return observe(source, given, contextOf('ec2', context))
 }
 

@@ -10,7 +10,6 @@ const NOW = 1_700_000_000_000
 const LIMIT = 50
 const secret = 'secret'
 const wires = {
-  rollcall: createRollcallWire({ cluster: 'shop' }),
   sealed: createRollcallWire({ secret, cluster: 'shop' }),
   libcluster: createLibclusterWire({}),
   encrypted: createLibclusterWire({ secret }),
