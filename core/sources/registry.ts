@@ -54,7 +54,7 @@ export function describeRegistry(): SourceDescription {
     options: {
       ttl: 'The lease TTL. Nodes renew every third of it. A duration of at least 1s.',
       store:
-        'The lease store. sqlite needs Node.js, and durable-object needs Workers. Required on Lambda and Workers. Default: sqlite in rollcall serve, or memory if it cannot use its file.',
+        'The lease store. sqlite needs Node.js, and durable-object needs Workers. Required, except in rollcall serve. Default: sqlite in rollcall serve, or memory if it cannot write its file.',
       file: 'The file for store: sqlite, relative to the config. Default: rollcall.db.',
       table:
         'The table for store: dynamodb, with partition key topology, sort key node (both strings), TTL attribute expires.',

@@ -31,9 +31,6 @@ interface RouteParts extends Omit<RegistryParts, 'registries' | 'changeLogs' | '
 // The owner's own deadline must pass first, because its response is more precise.
 const OWNER_DEADLINE_MS = DEADLINE_MS + 500
 
-const IN_MEMORY =
-  'registry has no store and uses memory, so other instances do not see its nodes: set store: postgres, or store: memory for a single instance'
-
 /** The options for registries, owners and long polling. */
 export interface RegistryAppOptions {
   /** The stores for leases on this host. Without any, a topology with a registry is a `config` error. @default none */
@@ -69,9 +66,6 @@ export function createRegistryApp(options: RegistryAppParts) {
       const owner = ownerOf?.(topology, config)
       if (owner !== undefined) owners.set(topology, owner)
       if (registry === undefined) return {}
-      if (config.sources.some((source) => source.kind === 'registry' && source.options.store === undefined)) {
-        context.log.warn({ type: 'store_in_memory', topology }, IN_MEMORY)
-      }
       registries.set(topology, registry)
       return { registry: async () => registry.source }
     },

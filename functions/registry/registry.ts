@@ -84,19 +84,22 @@ export interface RegistryContext extends Pick<StoreOptions, 'topology'> {
 const RECOUNT_MS = 1_000
 // The Retry-After of a full registry. A lease may expire, or the limit be raised, at any time.
 const FULL_RETRY_MS = 5_000
+const LOCAL_STORE = /^(memory|sqlite)$/
 
-/** Creates the registry of a topology; undefined if its config has none. Throws `config` if this host lacks the store. */
+/** Creates the registry of a topology; undefined if its config has none. Throws `config` without a usable store. */
 export function createRegistry(parts: RegistryContext): Registry | undefined {
   const { topology, config, stores, saved, timeoutMs = STORE_TIMEOUT_MS } = parts
   const entry = config.sources.find(({ kind }) => kind === 'registry')
   if (entry === undefined) return undefined
   const options = entry.options as RegistryOptions
-  const { ttl: ttlMs, store = 'memory' } = options
-  const open = stores[store]
+  const { ttl: ttlMs, store } = options
   const path = `topologies.${topology}: source ${entry.id}`
+  if (store === undefined) throw missingStore(path, stores)
+  const open = stores[store]
   if (open === undefined) throw noSuchStore(path, store, stores)
   const context = { ...parts.context, fetch: fetchFor(options, parts.context, path) }
   const { now } = context
+  const isShared = IS_SHARED[store]
   // Lets a new node be counted without reading the store.
   const quota = createQuota(() => config.policy.maxMembers)
   let countedAt: number | undefined
@@ -133,7 +136,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     const refill = quota.recount()
     const refillReports = reports.reread()
     const { clock, leases } = await (await opened()).read(signal)
-    if (IS_SHARED[store]) failure.readShared(clock)
+    if (isShared) failure.readShared(clock)
     // Judge the leases as of the read. After a slow or frozen one, those that were renewed since would look expired.
     const time = Math.min(now(), Math.max(startedAt, clock.lastWriteAt))
     const at = { clock, now: time, ttlMs }
@@ -240,6 +243,15 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
 
     release: (given) => change(given.node, (current, clock) => releaseWithWorkers(given, current, instantOf(clock))),
   }
+}
+
+/** In memory, each instance would have a registry of its own, and the cluster would split. */
+function missingStore(path: string, stores: Stores): RollcallError {
+  const lines = Object.keys(stores).map(
+    (store) => `store: ${store}${LOCAL_STORE.test(store) ? ' (one instance only)' : ''}`,
+  )
+  const advice = lines.length === 0 ? 'Pass stores, and set store to one of them.' : `Add one of: ${lines.join(', ')}.`
+  return new RollcallError('config', `${path}: the registry has no store. ${advice}`)
 }
 
 function noSuchStore(path: string, got: string, stores: Stores): RollcallError {

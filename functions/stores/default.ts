@@ -1,8 +1,8 @@
+import { existsSync } from 'node:fs'
 import { RollcallError } from '../../core/common/error.ts'
 import type { FunctionConfig, SourceConfig } from '../../core/config/function-config.ts'
 import type { RegistryOptions } from '../../core/sources/registry.ts'
 import type { Log } from '../../runtime/log.ts'
-import type { SqliteStores } from './sqlite.ts'
 
 type Topologies = FunctionConfig['topologies']
 
@@ -14,9 +14,8 @@ interface Choice {
 
 /**
  * Creates the function that chooses the store of each registry whose config names none: `sqlite`, or `memory` with one
- * warning if there is no file that can be used, for example because another function uses it. It opens all files, so
- * that the function does not start with a wrong one, and throws `store_locked` and `store_not_opened` for a registry
- * whose config names `sqlite` or a file.
+ * warning if no file can be used, as in a read-only directory. It opens all files, so that the function does not start
+ * with a wrong one. Throws `store_locked`, and `store_not_opened` unless it falls back to memory.
  *
  * A registry keeps its store in later calls. They throw `config` if its options have changed.
  */
@@ -24,7 +23,7 @@ export function createStoreChooser({
   sqlite,
   log,
 }: {
-  sqlite: SqliteStores
+  sqlite: { prepare(file: string | undefined, log: Log): unknown }
   log: Log
 }): (topologies: Topologies) => Topologies {
   let choices = new Map<string, Choice>()
@@ -36,8 +35,8 @@ export function createStoreChooser({
       sqlite.prepare(file, log)
       return 'sqlite'
     } catch (error) {
-      const { code, message } = error as RollcallError
-      if (!/^store_(locked|not_opened)$/.test(code) || (store ?? file) !== undefined) throw error
+      const { code, message, cause } = error as RollcallError
+      if (code !== 'store_not_opened' || (store ?? file) !== undefined || isOtherUsers(cause)) throw error
       const result = 'Until then, this function keeps its registrations in memory, and a restart loses them.'
       if (!isWarned) log.warn({ type: code }, `${message} ${result}`)
       isWarned = true
@@ -66,6 +65,12 @@ export function createStoreChooser({
     choices = next
     return Object.fromEntries(entries)
   }
+}
+
+/** Another user's function may be running with such a file. A second registry beside it would split the cluster. */
+function isOtherUsers(cause: unknown): boolean {
+  const { code, path } = (cause ?? {}) as NodeJS.ErrnoException
+  return code === 'EACCES' && path !== undefined && existsSync(path)
 }
 
 /** The message has no values, because a URL may contain a password. */

@@ -151,7 +151,7 @@ function explain(cause: unknown, path: string): RollcallError {
   if (cause instanceof RollcallError) return cause
   const { code, message: text } = cause as NodeJS.ErrnoException
   if (LOCKED.test(text)) {
-    const message = `${path} is locked by process ${lockHolderOf(path)}. Stop that process, set ${INSTEAD}`
+    const message = `${path} is locked by process ${lockHolderOf(path)}. Stop that process. To run several instances, set store: postgres.`
     return new RollcallError('store_locked', message, { cause })
   }
   const got = code === undefined || code === 'ERR_SQLITE_ERROR' ? text : code

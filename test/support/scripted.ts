@@ -63,7 +63,15 @@ export function failing(error: Error): Look {
   }
 }
 
-/** The topologies of a config as a host gets them. Their sources are `static` and `dns`, and the test's loader replaces them. */
+/**
+ * Parses topologies. Unless one says otherwise, its registry is in memory and allows any host, so that a test can name
+ * a node `a@h`. `hosts: undefined` gets the config's own default.
+ */
 export function topologiesOf(topologies: object): ReturnType<typeof parseConfig>['topologies'] {
-  return parseConfig({ topologies }, { file: 'test', env: {} }).topologies
+  const inMemory = (source) => (source.registry ? { registry: { store: 'memory', ...source.registry } } : source)
+  const entries = Object.entries(topologies).map(([name, topology]) => [
+    name,
+    { hosts: 'any', ...topology, sources: topology.sources.map(inMemory) },
+  ])
+  return parseConfig({ topologies: Object.fromEntries(entries) }, { file: 'test', env: {} }).topologies
 }

@@ -4,7 +4,7 @@ import { after, before, it } from 'node:test'
 import { membersDocumentSchema } from '../../../core/api/documents.ts'
 import { type Running, startCli, temporaryDirectory } from '../../support/cli-process.ts'
 
-const CONFIG = '{ auth: none, topologies: { web: { sources: [{ registry: { ttl: 10m } }] } } }'
+const CONFIG = '{ auth: none, topologies: { web: { hosts: any, sources: [{ registry: { ttl: 10m } }] } } }'
 const CLIENTS = 20
 const REGISTRATIONS = 400
 
@@ -56,21 +56,12 @@ it('the function loses no acknowledged registration when it is killed while many
 
   const file = `${directory.path}/rollcall.db`
   const locked = `${file} is locked by process ${second.child.pid}.`
-  const third = await startCli(['serve', '--port', '0', '--config', 'named.yaml'], { cwd: directory.path }).ended
-  assert.equal(third.code, 1)
-  assert.ok(third.stderr.includes(locked), third.stderr)
-  // A config that names no store is served nevertheless, with a registry of its own.
-  const fourth = await start()
-  assert.equal((await fetch(`${fourth.url}/own@h`, { method: 'PUT', body: '{"id":"1"}' })).status, 200)
-  const own = membersDocumentSchema.parse(await (await fetch(fourth.url)).json())
-  assert.deepEqual(
-    own.members.map(({ node }) => node),
-    ['own@h'],
-  )
-  fourth.child.kill('SIGTERM')
-  const { code, stderr: warned } = await fourth.ended
-  assert.equal(code, 0)
-  assert.ok(warned.includes(locked), warned)
+  // A second registry would split the cluster, whether or not the config names the store.
+  for (const config of ['named.yaml', 'rollcall.yaml']) {
+    const third = await startCli(['serve', '--port', '0', '--config', config], { cwd: directory.path }).ended
+    assert.equal(third.code, 1)
+    assert.ok(third.stderr.includes(locked), third.stderr)
+  }
   second.child.kill('SIGTERM')
   assert.equal((await second.ended).code, 0)
   assert.deepEqual((await readdir(directory.path)).toSorted(), ['named.yaml', 'rollcall.db', 'rollcall.yaml'])

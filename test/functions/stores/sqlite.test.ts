@@ -2,22 +2,24 @@ import assert from 'node:assert/strict'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
+import { RollcallError } from '../../../core/common/error.ts'
+import { parseConfig } from '../../../core/config/config.ts'
 import { serve } from '../../../functions/node.ts'
 import { createClient } from '../../../clients/typescript/client.ts'
+import { createStoreChooser } from '../../../functions/stores/default.ts'
 import { createSqliteStores } from '../../../functions/stores/sqlite.ts'
 import { createInstance } from '../../contract/store-instance.ts'
-import { createMemoryLog, topologiesOf } from '../../support/scripted.ts'
+import { createMemoryLog } from '../../support/scripted.ts'
 import { createDirectory } from '../../support/directory.ts'
 
 /** Serves topologies that have a registry with these options, and gives a client for each. */
 async function start(t: TestContext, directory: string, registries: Record<string, object>) {
   const log = createMemoryLog()
-  const topologies = Object.entries(registries).map(([name, registry]) => [name, { sources: [{ registry }] }])
-  const config = {
-    topologies: topologiesOf(Object.fromEntries(topologies)),
-    auth: 'none' as const,
-    log: { level: 'info' as const },
-  }
+  const topologies = Object.entries(registries).map(([name, registry]) => [
+    name,
+    { hosts: 'any', sources: [{ registry }] },
+  ])
+  const config = parseConfig({ auth: 'none', topologies: Object.fromEntries(topologies) })
   const { url, close } = await serve({ config, log, port: 0, folder: directory })
   t.after(close)
   const clients = Object.keys(registries).map((topology) => createClient({ url, topology }))
@@ -87,6 +89,18 @@ test('without a file that can be written, the registry uses memory with one warn
     assert.deepEqual((await start(t, place, { web: { store: 'memory' } })).warnings(), [])
   }
   assert.match(await readFile(other, 'utf8'), /^a file of another program/)
+})
+
+test("the registry uses memory in a read-only directory, but not beside another user's file", async (t) => {
+  const path = join(await createDirectory(t), 'rollcall.db')
+  // The tests may run as root, who can open every file.
+  const cause = Object.assign(new Error('denied'), { code: 'EACCES', path })
+  const sqlite = { prepare: () => assert.fail(new RollcallError('store_not_opened', 'Cannot write.', { cause })) }
+  const { topologies } = parseConfig({ topologies: { web: { sources: [{ registry: {} }] } } })
+  const choose = () => createStoreChooser({ sqlite, log: createMemoryLog() })(topologies)
+  assert.equal(choose().web.sources[0].options.store, 'memory')
+  await writeFile(path, '')
+  assert.throws(choose, { code: 'store_not_opened' })
 })
 
 test('a zeroed file is refused with the advice to delete it, after which the registry starts', async (t) => {
