@@ -39,6 +39,8 @@ node: app@10.0.0.1
 #   listen: 127.0.0.1:8788 # /healthz, /readyz, /metrics, /v1/plan
 #   state: rollcall-state.json # keeps the agent's state across restarts
 
-# Who may call the discovery function. Without auth, only localhost may. To generate an entry: npm run rollcall -- token
+# Who may call the discovery function. `local` is for a trial: it admits every program on this machine, also a proxy.
+auth: local
+# To serve other machines, replace that line with tokens. To generate an entry: npm run rollcall -- token
 # auth:
 #   - { name: agents, sha256: "…", topologies: [web], verbs: [read, plan] }

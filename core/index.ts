@@ -6,7 +6,7 @@ import { plan as computePlan } from './plan/plan.ts'
 import type { State } from './plan/state.ts'
 
 export { type Config, parseConfig } from './config/config.ts'
-export type { ConfigWarning } from './config/warnings.ts'
+export type { ConfigWarning } from './config/findings.ts'
 export { AnyCodeError as RollcallError, describeError, type ErrorCode } from './common/error.ts'
 export { type Member, type MemberUpdate, type Observation, up } from './model/member.ts'
 export type { Notice } from './model/notice.ts'

@@ -4,7 +4,8 @@ import type { NodeName } from '../core/model/node-name.ts'
 
 /** The config of `rollcall serve`. Only the discovery function knows the list of nodes. */
 export function functionConfig(nodes: readonly NodeName[]): string {
-  return `topologies:
+  return `auth: local
+topologies:
   demo:
     sources:
       - static: { nodes: [${nodes.join(', ')}] }

@@ -2,8 +2,7 @@
 import { gzipSync } from 'node:zlib'
 import { handle, type LambdaEvent } from '@hono/aws-lambda'
 import { awsSources } from '../core/sources/aws-sources.ts'
-import { functionConfigSchema, functionSourceSchemas } from '../core/config/function-config.ts'
-import { createWarn, durationWarnings } from '../core/config/warnings.ts'
+import { functionSourceSchemas } from '../core/config/function-config.ts'
 import type { AppOptions } from './api/app-options.ts'
 import { parseBasePath } from './api/base-path.ts'
 import type { TopologyCache } from './cache/topology-cache.ts'
@@ -43,12 +42,6 @@ export async function createHandler(
     // Lambda runs many instances. A lease in the memory of one instance would be invisible to callers of the others.
     stores: { dynamodb: openStore },
     sources,
-    warningsOf: (raw) =>
-      durationWarnings(
-        functionConfigSchema(sources),
-        raw,
-        createWarn(() => 'ROLLCALL_CONFIG'),
-      ),
     transports,
     compress: gzipSync,
     freezing: createFreezingHost(),

@@ -8,7 +8,7 @@ export type { Served, ServeOptions } from './server/server.ts'
  * `store_locked` or `store_not_opened`.
  *
  * @example
- * const raw = { topologies: { web: { sources: [{ registry: {} }] } } }
+ * const raw = { auth: 'local', topologies: { web: { sources: [{ registry: {} }] } } }
  * const server = await serve({ config: parseConfig(raw, { file: 'inline', env: process.env }), port: 8787 })
  * console.log(`${server.url}/v1/topologies/web/members`)
  * await server.close()

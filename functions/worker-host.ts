@@ -5,6 +5,7 @@ import type { Bindings } from './api/context.ts'
 import { buildEdgeApp, createEdgeApp, type EdgeOptions, type Env } from './hosts/edge-app.ts'
 import { edgeSources } from './hosts/edge-sources.ts'
 import { type ObjectNamespace, ownerOf, shareConfig } from './hosts/durable-object.ts'
+import { createPlainHttpGuard } from './http/plain-http.ts'
 import { statusPage } from './routes/status-page.ts'
 import { warmUp } from './hosts/warm-up.ts'
 
@@ -29,6 +30,7 @@ const OPTIONS: EdgeOptions = {
   loaders: edgeSources,
   stores: { 'durable-object': refuseToOpen },
   routes: { '/': statusPage },
+  guardFor: (config) => createPlainHttpGuard(config, plainHttpCallerOf),
 }
 
 /**
@@ -96,6 +98,11 @@ function settingsOf(env: Env, bundledConfig: string | undefined): string {
   const text: unknown = env.ROLLCALL_CONFIG ?? bundledConfig
   const config = String(text).replace(/\$\{(\w+)/g, (_reference, name: string) => JSON.stringify(env[name]))
   return `${env.REGISTRY !== undefined} ${config}`
+}
+
+/** Cloudflare sets this header. A call through a service binding lacks it, and crosses no public network. */
+function plainHttpCallerOf({ url, headers }: Request): string | undefined {
+  return url.startsWith('http:') ? (headers.get('cf-connecting-ip') ?? undefined) : undefined
 }
 
 function refuseToOpen(): never {

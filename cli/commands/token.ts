@@ -39,6 +39,8 @@ interface KnownConfig {
   readonly file?: string
   /** Why it was not read, if the user may expect that. */
   readonly problem?: string | undefined
+  /** Whether it has `auth: local`, which the first token replaces. @default false */
+  readonly isLocal?: boolean
   /** The entries of `auth`. */
   readonly entries: readonly Record<string, unknown>[]
 }
@@ -78,7 +80,7 @@ async function readKnownConfig(given: string): Promise<KnownConfig> {
     const file = (await findOverride(given)) ?? given
     const { auth } = fieldsOf(await readCommandConfig(file))
     const entries = Array.isArray(auth) ? auth.map(fieldsOf) : []
-    return { file, entries }
+    return { file, entries, isLocal: auth === 'local' }
   } catch (error) {
     if (!(error instanceof RollcallError)) throw error
     return { entries: [], problem: error.message }
@@ -86,8 +88,9 @@ async function readKnownConfig(given: string): Promise<KnownConfig> {
 }
 
 /** The entry is indented as in the config, so that it can be pasted. */
-function describeEntry(entry: Entry, { file, entries }: KnownConfig): string[] {
+function describeEntry(entry: Entry, { file, entries, isLocal }: KnownConfig): string[] {
   const line = `  - ${stringify(entry, { collectionStyle: 'flow', lineWidth: 0 }).trimEnd()}`
+  if (isLocal) return [`In ${file}, replace the line auth: local with these:`, '', 'auth:', line]
   if (file === undefined || entries.length === 0) {
     return ['Add the hash to the config of the discovery function:', '', 'auth:', line]
   }

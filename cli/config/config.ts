@@ -6,17 +6,18 @@ import { type ConfigPath, configError, withoutJoinedSecret } from '../../core/sc
 import { hideCredentials } from '../../core/common/excerpt.ts'
 import { interpolate } from '../../core/config/text/interpolation.ts'
 import { nameOfServer } from '../../core/sources/dns.ts'
-import { entriesOf, isInPlugin } from '../../core/schema/option-path.ts'
+import { isInPlugin } from '../../core/schema/option-path.ts'
 import { isSecretOption } from '../../core/schema/redact.ts'
 import { parseTyped } from '../../core/config/text/coerce.ts'
 import type { JsonSchema } from '../../core/schema/editor-rules.ts'
 import { withCookie } from '../../agent/config/read.ts'
 import { findSelf } from '../../agent/config/node-name.ts'
 import type { CommonOptions } from '../shared/load-config.ts'
-import { printJson, printLines } from '../shared/print.ts'
+import { hostOfConfig } from '../shared/function-project.ts'
+import { printJson, printLines, USAGE_EXIT_CODE } from '../shared/print.ts'
 import { readCommandConfig } from '../shared/read-config.ts'
-import { functionSources, functionWarnings } from './function-warnings.ts'
-import { literalSecrets, literalSecretWarnings, READABLE } from './literal-secrets.ts'
+import { type Findings, functionSources, listFindings } from './findings.ts'
+import { literalSecretErrors } from '../deploy/literal-secrets.ts'
 import { configJsonSchema } from './schema.ts'
 
 const HIDDEN = '(hidden)'
@@ -29,41 +30,39 @@ type PlainMap = Record<string, unknown>
 
 /**
  * Prints the effective config: variables replaced, defaults filled in and secrets hidden. With `json`, prints the value of ROLLCALL_CONFIG for a
- * discovery function. Warnings go to stderr.
+ * discovery function. Warnings go to stderr. If the config is invalid, it prints all errors there instead.
  */
 export async function config({ config: file, json }: CommonOptions): Promise<number> {
   const raw = await readCommandConfig(file)
-  if (json) {
-    const functionConfig = configForFunction(raw, file)
-    printJson(functionConfig)
-    const invalid = functionWarnings(functionConfig, raw, file).map(({ message }) => message)
-    printWarnings([...invalid, ...literalSecretWarnings(functionConfig, file)])
-    return 0
-  }
   const origin = { file, env: withCookie(process.env) }
-  const parsed = parseConfig(raw, origin)
-  printLines(
-    stringify(resolveConfig(raw, origin, parsed), { lineWidth: 0 })
-      .trimEnd()
-      .split('\n'),
-  )
-  printWarnings(parsed.warnings?.map(({ message }) => message) ?? [])
-  return 0
+  const functionConfig = json ? configForFunction(raw, file) : undefined
+  const findings = listFindings(raw, json ? { file, host: 'serverless' } : { ...origin, host: hostOfConfig(file) })
+  const isValid = findings.errors.length === 0
+  try {
+    if (isValid && functionConfig !== undefined) printJson(functionConfig)
+    else if (isValid) printYaml(resolveConfig(raw, origin))
+  } finally {
+    // They come last, so that they do not scroll away, and also if a variable is unset.
+    printFindings(findings)
+  }
+  return isValid ? 0 : USAGE_EXIT_CODE
 }
 
-function printWarnings(warnings: readonly string[]): void {
-  printLines(
-    warnings.map((message) => `warning: ${message}`),
-    process.stderr,
-  )
+function printFindings({ errors, warnings }: Findings): void {
+  const lines = [...errors.map(({ message }) => message), ...warnings.map(({ message }) => `warning: ${message}`)]
+  printLines(lines, process.stderr)
+}
+
+function printYaml(value: unknown): void {
+  printLines(stringify(value, { lineWidth: 0 }).trimEnd().split('\n'))
 }
 
 /** The config with the variables replaced and every default filled in. Secrets are hidden. Throws `config` if it is invalid. */
 export function resolveConfig(
   raw: unknown,
   origin: { file: string; env: Readonly<Record<string, string | undefined>> },
-  config = parseConfig(raw, origin),
 ): unknown {
+  const config = parseConfig(raw, origin)
   const node = findSelf(config, origin.env)
   const given = interpolate(raw, origin) as PlainMap
   // Gives the values of variables their types.
@@ -142,7 +141,9 @@ function hideSecrets(value: unknown, path: ConfigPath): unknown {
  * text goes into a cloud provider's settings, and for a source that a function cannot query.
  */
 export function configForFunction(raw: unknown, file: string): PlainMap {
-  const { topologies, auth, cors, log } = (typeof raw === 'object' && raw !== null ? raw : {}) as PlainMap
+  const { topologies, auth, allowPlainHttp, cors, log } = (
+    typeof raw === 'object' && raw !== null ? raw : {}
+  ) as PlainMap
   if (typeof topologies !== 'object' || topologies === null) {
     throw configError(file, ['topologies'], 'missing, or not a map. Add a topology, like web: { sources: [none] }.')
   }
@@ -166,20 +167,11 @@ export function configForFunction(raw: unknown, file: string): PlainMap {
   const functionConfig = {
     topologies,
     ...(auth !== undefined && { auth }),
+    ...(allowPlainHttp !== undefined && { allowPlainHttp }),
     ...(cors !== undefined && { cors }),
     ...(log !== undefined && { log }),
   }
-  requireVariables(functionConfig, file)
+  const [literal] = literalSecretErrors(functionConfig, file)
+  if (literal !== undefined) throw literal
   return functionConfig
-}
-
-/** Throws `config` for a literal secret, also if a typo has made it part of a key. */
-function requireVariables(functionConfig: PlainMap, file: string): void {
-  const joined = [...entriesOf(functionConfig)].find(([path, value]) => value === null && hasJoinedSecret(path.at(-1)))
-  const path = literalSecrets(functionConfig).find(({ isCertain }) => isCertain)?.path ?? joined?.[0]
-  if (path !== undefined) throw configError(file, path, `this secret is written in plain text, and ${READABLE}`)
-}
-
-function hasJoinedSecret(key: PropertyKey | undefined): boolean {
-  return typeof key === 'string' && withoutJoinedSecret(key) !== key
 }

@@ -13,7 +13,9 @@ export const TEXTS: Readonly<Record<string, string>> = {
   distribution: 'How the agent connects and disconnects nodes: beam or exec. Agents only.',
   topologies: 'The topologies by name. Each has its own sources and policy.',
   agent: 'Settings of the agent process.',
-  auth: 'The tokens that may call the discovery function, or none to allow everyone. If unset, a function on Node.js serves only localhost, and Lambda and Workers reject every request. Agents ignore it.',
+  auth: 'Who may call the discovery function: a list of tokens, local for a trial with rollcall serve on one machine, or none to allow everyone. A discovery function requires it. Agents ignore it.',
+  allowPlainHttp:
+    'Accept a token that came over plain HTTP from a public address. Only for a private network with public addresses, or behind a TCP proxy that ends TLS and keeps the address of the caller. Default: false.',
   cors: 'Origins that may call the discovery function from a browser, like https://admin.example.com. Default: none.',
   log: 'Logging settings.',
 
@@ -57,7 +59,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'topologies.sources':
     'Where to discover nodes. Each entry is one built-in source or plugin: a path like ./my-source.mjs, or an npm package named @scope/name or rollcall-name.',
   'topologies.hosts':
-    'The only hosts that may be dialled: IP addresses, CIDR ranges, and names like *.web.internal, where * matches one label. Default: any host.',
+    'The only hosts that may be dialled: IP addresses, CIDR ranges, and names like *.web.internal, where * matches one label. any allows all. Default: private addresses for the nodes of a registry, else any.',
   'topologies.mesh':
     'A full mesh, or a partial one with either { to } or { degree }. A partial mesh needs sidecars, and nodes started with -connect_all false. Default: full.',
   'topologies.mesh.to':
@@ -100,7 +102,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'agent.listen':
     'The host:port for the status page, /healthz, /readyz, /metrics, /v1/plan and /v1/mesh, like 127.0.0.1:8788. "[::]:8788" serves both IPv4 and IPv6. Default: no listener.',
   'agent.token':
-    'A bearer token (at least 16 characters) for remote access to the status page, /v1/plan and /v1/mesh. `rollcall token` prints one.',
+    'A bearer token (at least 16 characters) for the status page and /v1, which otherwise serve only this machine. If it is set, local callers need it too. `rollcall token` prints one.',
   'agent.control':
     "The Unix socket path (at most 103 bytes) for commands such as leave and reload. Default: <agent.state>.sock (control.sock for state.json), else in the user's temporary directory.",
   'agent.state': "A file that keeps the agent's state across restarts. Default: none.",

@@ -4,9 +4,8 @@ import type { FunctionConfig } from '../../core/config/function-config.ts'
 import type { AppOptions } from '../../functions/api/app-options.ts'
 import { buildApp } from '../../functions/api/app.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
-import { groupWarnings } from '../../core/config/group-warnings.ts'
-import { registryWarnings } from '../../core/config/registry-warnings.ts'
-import { createWarn } from '../../core/config/warnings.ts'
+import { AUTH_LOCAL, AUTH_MISSING } from '../../core/config/auth.ts'
+import { literalSecretErrors, literalSecretWarnings } from './literal-secrets.ts'
 
 /** A config as written in the file, with each `${NAME}` unresolved. */
 export type RawConfig = Record<string, unknown>
@@ -37,17 +36,16 @@ export function validateFunction(
   { topologies, auth }: FunctionConfig,
   { file, store, ...host }: { file: string; store: string } & Pick<AppOptions, 'loaders' | 'transports' | 'ownerOf'>,
 ): void {
-  if (auth === undefined) {
-    const advice = 'Add the entry that rollcall token prints, or use auth: none to allow every caller.'
-    throw configError(file, [], `missing section auth. ${advice}`)
-  }
+  if (auth === undefined) throw configError(file, [], AUTH_MISSING)
+  if (auth === 'local') throw configError(file, ['auth'], AUTH_LOCAL)
   buildApp({ ...host, stores: { [store]: unopened }, topologies, auth, log: createConsoleLog('silent') })
 }
 
-/** The warnings about the topologies of a config, as messages. */
-export function topologyMessages(config: FunctionConfig, file: string): string[] {
-  const warn = createWarn(() => file)
-  return [...registryWarnings(config, warn), ...groupWarnings(config, warn)].map(({ message }) => message)
+/** Throws `config` for a literal secret in a config that is deployed. Returns the config's warnings, as messages. */
+export function reviewDeployed(raw: unknown, { warnings = [] }: FunctionConfig, file: string): string[] {
+  const [literal] = literalSecretErrors(raw, file)
+  if (literal !== undefined) throw literal
+  return [...warnings.map(({ message }) => message), ...literalSecretWarnings(raw, file)]
 }
 
 function unopened(): never {

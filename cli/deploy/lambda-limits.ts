@@ -1,6 +1,7 @@
 // Finds the sources that are valid in a config, but fail at every lookup in the Lambda stack. It reads the options as they are written: the value
 // of a variable is known only at run time.
 import { RollcallError } from '../../core/common/error.ts'
+import { fieldsOf } from '../../core/common/json.ts'
 
 /** One source, as it is in the file. */
 export interface DeployedSource {
@@ -8,17 +9,25 @@ export interface DeployedSource {
   readonly options: Readonly<Record<string, unknown>>
 }
 
-/**
- * Returns a warning for each source that cannot work on Lambda. Throws `config` if no other source is left. With another source the deployment
- * still connects or lists nodes, so it is not refused.
- */
-export function checkSources(sources: readonly DeployedSource[], file: string): string[] {
-  const warnings = sources.flatMap((source) => {
+const NO_BOOT = 'Nodes cannot call a controller on Lambda while they boot. Remove boot, or run rollcall agent.'
+
+/** One `config` error for each part of a config that cannot work on Lambda. The config need not be valid. */
+export function lambdaErrors(raw: unknown, file: string): RollcallError[] {
+  const problems = sourcesOf(raw).flatMap((source) => {
     const obstacle = obstacleOf(source)
-    return obstacle === undefined ? [] : `${file}: The ${source.kind} source cannot work on Lambda. ${obstacle}`
+    return obstacle === undefined ? [] : `The ${source.kind} source cannot work on Lambda. ${obstacle}`
   })
-  if (warnings.length === 0 || warnings.length < sources.length) return warnings
-  throw new RollcallError('config', `${warnings[0]}`)
+  const { boot } = fieldsOf(fieldsOf(fieldsOf(raw)['distribution'])['beam'])
+  if (boot !== undefined) problems.push(NO_BOOT)
+  return problems.map((problem) => new RollcallError('config', `${file}: ${problem}`))
+}
+
+/** The sources keep each `${NAME}`: their options go into the template's policies, which must not contain a value. */
+export function sourcesOf(raw: unknown): DeployedSource[] {
+  return Object.values(fieldsOf(fieldsOf(raw)['topologies']))
+    .flatMap((topology) => fieldsOf(topology)['sources'])
+    .flatMap((source) => Object.entries(fieldsOf(source)))
+    .map(([kind, options]) => ({ kind, options: fieldsOf(options) }))
 }
 
 function obstacleOf({ kind, options }: DeployedSource): string | undefined {

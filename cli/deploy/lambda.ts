@@ -8,14 +8,13 @@ import { portableSources } from '../../sources/portable.ts'
 import { transports } from '../../sources/shared/transports.ts'
 import { parseScheduledConfig } from '../../agent/config/scheduled.ts'
 import { parseYaml } from '../../agent/config/yaml.ts'
-import { literalSecretWarnings } from '../config/literal-secrets.ts'
-import { checkSources, type DeployedSource } from './lambda-limits.ts'
+import { type DeployedSource, lambdaErrors, sourcesOf } from './lambda-limits.ts'
 import {
   requireMap,
   type RawConfig,
   validateFunction,
   functionPart,
-  topologyMessages,
+  reviewDeployed,
   variablesOf,
 } from './function-config.ts'
 
@@ -37,7 +36,7 @@ export interface Deployment {
   readonly isOpen: boolean
   /** The topologies of a discovery function that have `alert: true`. @default none */
   readonly alerts?: readonly string[]
-  /** Parts of the config that cannot work on Lambda, while the rest can, and secrets that would be readable in the template. */
+  /** What to check in the config. */
   readonly warnings?: readonly string[]
 }
 
@@ -48,8 +47,6 @@ export interface DeploymentOrigin {
   /** The values for each `${NAME}` while the config is checked. The deployment contains none of them. */
   readonly env: Readonly<Record<string, string | undefined>>
 }
-
-type RawSource = 'none' | Record<string, Readonly<Record<string, unknown>> | null>
 
 // Lambda allows 4 KB for all environment variables, names included. The stack needs the rest for its own variables.
 // https://docs.aws.amazon.com/lambda/latest/dg/gettingstarted-limits.html
@@ -63,7 +60,8 @@ const NOT_SCHEDULED = new Set(['exec', 'gossip', 'registry'])
 
 /**
  * Reads a rollcall.yaml (or JSON) for Lambda. It leaves out the parts that only an agent reads, for example the cookie. Throws `config` if
- * the function would refuse the config, if the config has no `auth`, if it is too large for Lambda, or if none of its sources can work there.
+ * the function would refuse the config, or if the config has no `auth`, has a literal secret, is too large for
+ * Lambda, or has a source that cannot work there.
  *
  * @example
  * import { readFileSync } from 'node:fs'
@@ -97,7 +95,7 @@ function withAlerts(deployment: Deployment, { topologies }: FunctionConfig, file
 
 /**
  * Reads the rollcall.yaml of a controller that Lambda calls on a schedule. Throws `config` if the handler would refuse it, if it needs files beside
- * the bundle, if its cookie is a literal, or if none of its sources can work there.
+ * the bundle, if it has a literal secret, or if one of its sources cannot work there.
  *
  * @example
  * import { readFileSync } from 'node:fs'
@@ -109,7 +107,7 @@ function withAlerts(deployment: Deployment, { topologies }: FunctionConfig, file
  */
 export function readScheduled(text: string, { file, env }: DeploymentOrigin): Deployment {
   const { agent: _agent, auth: _auth, ...raw } = requireMap(parseYaml(text, file), file)
-  const { cookie, cookieFile, tls, boot } = (raw['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
+  const { cookie, cookieFile, tls } = (raw['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
   const [, variable] = /^\$\{(\w+)\}$/.exec(String(cookie)) ?? []
   const anyCookie = variable === undefined ? {} : { [variable]: 'any' }
   const parsed = parseScheduledConfig(raw, { file, env: { ...DUMMY_VARIABLES, ...env, ...anyCookie } })
@@ -130,10 +128,7 @@ export function readScheduled(text: string, { file, env }: DeploymentOrigin): De
     const fileOption = Object.keys(options).find((option) => option.endsWith('File'))
     if (fileOption !== undefined) throw noFiles(`${fileOption} of the ${kind} source`, useHandler)
   }
-  const deployment = deploymentOf(raw, parsed, file)
-  if (boot === undefined) return deployment
-  const warning = `${file}: Nodes cannot call a controller on Lambda while they boot. Remove boot, or run rollcall agent.`
-  return { ...deployment, warnings: [...(deployment.warnings ?? []), warning] }
+  return deploymentOf(raw, parsed, file)
 }
 
 function deploymentOf(raw: RawConfig, parsed: FunctionConfig, file: string): Deployment {
@@ -144,11 +139,9 @@ function deploymentOf(raw: RawConfig, parsed: FunctionConfig, file: string): Dep
   }
   const parsedSources = Object.values(parsed.topologies).flatMap((topology) => topology.sources)
   const sources = sourcesOf(raw)
-  const warnings = [
-    ...checkSources(sources, file),
-    ...literalSecretWarnings(raw, file),
-    ...topologyMessages(parsed, file),
-  ]
+  const [obstacle] = lambdaErrors(raw, file)
+  if (obstacle !== undefined) throw obstacle
+  const warnings = reviewDeployed(raw, parsed, file)
   return {
     config,
     variables: variablesOf(config).filter((name) => !OWN_VARIABLE.test(name)),
@@ -163,21 +156,12 @@ function deploymentOf(raw: RawConfig, parsed: FunctionConfig, file: string): Dep
   }
 }
 
-// The sources keep each `${NAME}` from the file. Their options go into the policies of the template, which must not contain the values.
-function sourcesOf({ topologies }: RawConfig): DeployedSource[] {
-  return Object.values(topologies as Record<string, { sources: readonly RawSource[] }>)
-    .flatMap(({ sources }) => sources)
-    .flatMap((source) => (source === 'none' ? [] : Object.entries(source)))
-    .map(([kind, options]) => ({ kind, options: options ?? {} }))
-}
-
 function tablesOf(sources: readonly DeployedSource[], file: string): string[] {
   const tables = sources.flatMap(({ kind, options: { store, table, region, endpoint } }) => {
     if (kind !== 'registry') return []
     if (store !== 'dynamodb') {
-      const actual = typeof store === 'string' ? store : 'memory'
-      const advice = `Set store: dynamodb and table: "${OWN_TABLE}".`
-      throw deployError(file, `a registry on Lambda cannot use store: ${actual}. ${advice}`)
+      const problem = typeof store === 'string' ? `cannot use store: ${store}` : 'needs a store'
+      throw deployError(file, `a registry on Lambda ${problem}. Set store: dynamodb and table: "${OWN_TABLE}".`)
     }
     // The stack creates the table in the function's own region.
     if (region !== undefined || endpoint !== undefined) {

@@ -10,12 +10,11 @@ import { edgeSources } from '../../functions/hosts/edge-sources.ts'
 import { ownerOf } from '../../functions/hosts/durable-object.ts'
 import { readConfigVariable } from '../../core/config/from-env.ts'
 import { readYaml } from '../../agent/config/yaml.ts'
-import { literalSecretWarnings } from '../config/literal-secrets.ts'
 import {
   functionPart,
   type RawConfig,
-  topologyMessages,
   requireMap,
+  reviewDeployed,
   validateFunction,
   variablesOf,
 } from './function-config.ts'
@@ -48,9 +47,10 @@ const DEFERRED_UPDATE =
   'Add mode = "immediate" under [durable_objects.code_update_strategy] (wrangler 4.141 or later).'
 
 /**
- * Throws `config` if Cloudflare would refuse the `ROLLCALL_CONFIG` of these settings, or if the Worker could not run with it. `env` has values
- * for the secrets. A secret needs one only if it must have a certain format, such as a URL. `warn` gets a message for
- * each part of the config that is valid, but cannot work.
+ * Throws `config` if Cloudflare would refuse the `ROLLCALL_CONFIG` of these settings, if it has a literal secret, or if
+ * the Worker could not run with it. `env` has values for the secrets.
+ * A secret needs one only if it must have a certain format, such as a URL. `warn` gets a message for
+ * each warning.
  *
  * @example
  * import { checkWorker } from 'rollcall/deploy'
@@ -108,7 +108,6 @@ function checkConfigFile(written: RawConfig, settings: WorkerSettings, options: 
   } catch (error) {
     throw locatedError(error, written, options)
   }
-  for (const message of literalSecretWarnings(deployed, options.file)) options.warn?.(message)
 }
 
 /** Like {@link checkWorker}, for a config that has been read. */
@@ -140,7 +139,7 @@ export function checkWorkerConfig(
     loaders: edgeSources,
     ownerOf: (name, topology) => ownerOf(name, topology, bindings),
   })
-  for (const message of topologyMessages(config, file)) warn?.(message)
+  for (const message of reviewDeployed(raw, config, file)) warn?.(message)
   const hasObject = Object.entries(config.topologies).some(([name, topology]) => ownerOf(name, topology, bindings))
   if (hasObject && durable_objects?.code_update_strategy === undefined) warn?.(`${place}: ${DEFERRED_UPDATE}`)
 }

@@ -1,9 +1,8 @@
 // The checks of doctor beside the config of a discovery function. It has no node and no cookie, so only the config and
 // the sources can be checked from here.
-import { fieldsOf } from '../../agent/config/yaml.ts'
-import type { ErrorInfo } from '../../core/common/error.ts'
-import { functionWarnings } from '../config/function-warnings.ts'
+import { type Findings, listFindings } from '../config/findings.ts'
 import { sourceKindsOf } from '../shared/function-config.ts'
+import { hostOfConfig } from '../shared/function-project.ts'
 import { type CommonOptions, loadConfig } from '../shared/load-config.ts'
 import { queryTopologies } from '../shared/query-sources.ts'
 import { findOverride } from '../shared/read-config.ts'
@@ -20,29 +19,31 @@ export async function* checkFunction(raw: unknown, options: CommonOptions): Asyn
   const { config: file } = options
   const names = Array.from(JSON.stringify(raw).matchAll(/\$\{(\w+)\}/g), ([, name = '']) => name)
   const unset = [...new Set(names)].filter((name) => process.env[name] === undefined)
-  // A deployed function has its own environment. Only `rollcall serve`, which has this one, can query PostgreSQL.
-  if (unset.length > 0 && !sourceKindsOf(raw).includes('postgres')) {
-    const { topologies, auth, cors, log } = fieldsOf(raw)
-    const skipped = warned(`The sources were not queried. To query them, set ${unset.join(', ')}.`)
-    yield await describeConfig(file, functionWarnings({ topologies, auth, cors, log }, raw, file))
-    yield { group: 'sources', results: [skipped] }
-    return
-  }
-  let opened: Awaited<ReturnType<typeof loadConfig>>
+  let opened: Awaited<ReturnType<typeof loadConfig>> | undefined
+  let findings: Findings
   try {
-    opened = await loadConfig({ logLevel: 'silent', ...options })
+    findings = listFindings(raw, { file, env: process.env, host: hostOfConfig(file) })
+    // A deployed function has its own environment. Only `rollcall serve`, which has this one, can query PostgreSQL.
+    const canQuery = unset.length === 0 || sourceKindsOf(raw).includes('postgres')
+    if (canQuery && findings.errors.length === 0) opened = await loadConfig({ logLevel: 'silent', ...options })
   } catch (error) {
     yield { group: 'config', results: [failed(error)] }
     return
   }
-  yield await describeConfig(file, opened.config.warnings ?? [])
-  const results = await attempt(() => checkSources(opened))
+  yield await describeConfig(file, findings)
+  if (findings.errors.length > 0) return
+  const results =
+    opened === undefined
+      ? [warned(`The sources were not queried. To query them, set ${unset.join(', ')}.`)]
+      : await attempt(() => checkSources(opened))
   if (results.length > 0) yield { group: 'sources', results }
 }
 
-/** A finding with the code `config` is an error: the function would not start. */
-async function describeConfig(file: string, findings: readonly ErrorInfo[]): Promise<FunctionChecks> {
-  const results = findings.map((each) => (each.code === 'config' ? failedWith(each) : warned(each.message, each.code)))
+async function describeConfig(file: string, { errors, warnings }: Findings): Promise<FunctionChecks> {
+  const results = [
+    ...errors.map((error) => failedWith(error)),
+    ...warnings.map(({ message, code }) => warned(message, code)),
+  ]
   const recognized = passed(`${file} has no distribution, so it is the config of a discovery function`)
   return { group: 'config', results: [recognized, ...(await attempt(() => checkOverride(file))), ...results] }
 }

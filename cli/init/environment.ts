@@ -3,7 +3,7 @@
 // nodes could find production's: no token, no store and no source that lists nodes.
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import { PRIVATE_HOSTS } from '../../core/config/registry-warnings.ts'
+import { PRIVATE_HOSTS } from '../../core/model/allowlist.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import { sourcesOf, topologiesOf } from './function-config.ts'
 import { SOURCE_FLAG } from './source-flag.ts'

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { Document, isMap, isSeq, type Scalar, type YAMLMap } from 'yaml'
 import { fieldsOf } from '../../agent/config/yaml.ts'
-import { PRIVATE_HOSTS } from '../../core/config/registry-warnings.ts'
+import { PRIVATE_HOSTS } from '../../core/model/allowlist.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import { newToken } from '../shared/new-token.ts'
 import type { Step } from '../shared/steps.ts'
@@ -76,7 +76,7 @@ export function basenameIn(raw: RawConfig): string | undefined {
 
 /**
  * Adds what a host needs beyond `rollcall serve`. A registry without a store gets the options in `store`. A config
- * without `auth` gets a token for the nodes and a read-only one, which appear only in `tokens`.
+ * without `auth`, or with `auth: local`, gets a token for the nodes and a read-only one, which appear only in `tokens`.
  */
 export function configForHost(given: RawConfig, store: object): HostConfig {
   const raw = structuredClone(given)
@@ -91,7 +91,7 @@ export function configForHost(given: RawConfig, store: object): HostConfig {
     if (Object.keys(options).length > 0)
       notes.push(`The registry gets this host's store: ${toFlowYaml(source['registry'])}.`)
   }
-  if (raw['auth'] !== undefined) return { raw, notes, tokens: [] }
+  if (hasOwnAuth(raw)) return { raw, notes, tokens: [] }
   const [nodes, readers] = [newToken(), newToken()]
   const auth = [
     { name: 'agents', sha256: nodes.sha256, verbs: ['read', 'plan', ...(registries.length > 0 ? ['register'] : [])] },
@@ -105,6 +105,11 @@ export function configForHost(given: RawConfig, store: object): HostConfig {
     `  ${readers.token}`,
   ]
   return { raw: { ...raw, auth }, notes, tokens }
+}
+
+/** Whether a config says who may call a deployed function. `auth: local` is only for a trial. */
+export function hasOwnAuth({ auth }: RawConfig): boolean {
+  return auth !== undefined && auth !== 'local'
 }
 
 /** Whether a topology has exactly the `hosts` of {@link withPrivateHosts}. */

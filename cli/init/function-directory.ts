@@ -1,7 +1,7 @@
 // What `rollcall init worker`, `init lambda` and `init serve` share: a self-contained npm project that installs
 // rollcall from a tarball.
 import { formatPath } from '../../core/schema/errors.ts'
-import { withSecretVariables } from '../config/literal-secrets.ts'
+import { withSecretVariables } from '../deploy/literal-secrets.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import type { FunctionHost } from '../shared/function-project.ts'
 import type { Step } from '../shared/steps.ts'
@@ -38,7 +38,7 @@ export interface HostOutput extends InitOutput {
   readonly directory: string
   /** The validated config of the discovery function. Absent for a scheduled controller. */
   readonly served?: RawConfig
-  /** What cannot work on this host. @default none */
+  /** The warnings about the config. @default none */
   readonly warnings?: readonly string[]
   /** The step that shows the new tokens. @default none */
   readonly tokens?: Step

@@ -14,7 +14,7 @@ import { ownCommand } from '../shared/own-command.ts'
 import { readCommandConfig } from '../shared/read-config.ts'
 import { findExistingName } from './deployment-name.ts'
 import { environmentConfig, environmentDirectory, withoutSharedTokens } from './environment.ts'
-import { basenameIn, configWith, withHostsOf, withPrivateHosts } from './function-config.ts'
+import { basenameIn, configWith, hasOwnAuth, withHostsOf, withPrivateHosts } from './function-config.ts'
 import { mainDirectory, nameFunction } from './function-directory.ts'
 import { isScheduledConfig } from './lambda.ts'
 import { CONFIG } from './output.ts'
@@ -125,7 +125,7 @@ async function replacingOrigin(deployment: Deployment, target: Target): Promise<
   const given = await givenOrigin(target)
   // A scheduled controller has a stack of its own, and no tokens.
   if (given !== undefined && target.host === 'lambda' && isScheduledConfig(given.raw)) return given
-  const hasOwnTokens = given?.raw['auth'] !== undefined
+  const hasOwnTokens = given !== undefined && hasOwnAuth(given.raw)
   let deployed: Omit<FunctionOrigin, 'notes'>
   try {
     deployed = await readDeployed(deployment, target)
@@ -138,7 +138,7 @@ async function replacingOrigin(deployment: Deployment, target: Target): Promise<
   if (given === undefined) return { ...deployed, notes: [`The config and its tokens come from ${deployed.file}.`] }
   const raw = withHostsOf(deployed.raw, given.raw)
   const { auth } = deployed.raw
-  if (hasOwnTokens || auth === undefined) return { ...given, raw }
+  if (hasOwnTokens || !hasOwnAuth(deployed.raw)) return { ...given, raw }
   return { ...given, raw: { ...raw, auth }, notes: [...given.notes, `The tokens come from ${deployed.file}.`] }
 }
 

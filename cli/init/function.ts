@@ -1,13 +1,11 @@
 // `init worker`, `init lambda` and `init serve`: picks the config, calls the host's generator, and numbers the steps to
 // a cluster.
-import { functionWarnings } from '../config/function-warnings.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import type { FunctionHost } from '../shared/function-project.ts'
 import { INSTALLED_COMMAND } from '../shared/own-command.ts'
 import { numberSteps, type Step } from '../shared/steps.ts'
 import { clientSteps } from './client-steps.ts'
 import { hasPrivateHosts, topologiesOf, topologiesWithRegistry } from './function-config.ts'
-import type { HostOutput } from './function-directory.ts'
 import { findOrigin, type FunctionContext } from './function-origin.ts'
 import { isJavaScriptProject, javascriptSteps, startServicesStep } from './javascript-steps.ts'
 import { lambdaFiles } from './lambda.ts'
@@ -41,7 +39,7 @@ export async function generateFunctionFiles(host: FunctionHost, context: Functio
   const alternatives =
     sources !== undefined || isEnvironment ? [] : strategyNotes(project.clusterings, { host, app: flag, hasRegistry })
   const notes = [...originNotes, ...generated.notes, ...hostsNotes(served), ...alternatives, ...skippedNotes(files)]
-  const warnings = section('Warnings:', warningsOf(generated, host, origin.file))
+  const warnings = section('Warnings:', generated.warnings ?? [])
   if (served === undefined) return { ...generated, notes: [...notes, ...warnings] }
 
   const client = isEnvironment
@@ -82,10 +80,4 @@ function startNodesStep(url: string): Step {
 
 function hostsNotes(served: RawConfig = {}): string[] {
   return topologiesOf(served).some(([, topology]) => hasPrivateHosts(topology)) ? [PRIVATE_ONLY] : []
-}
-
-/** The host's own warnings, and those of `rollcall config --json`, most of which a serverless function does not log. */
-function warningsOf({ served, warnings = [] }: HostOutput, host: FunctionHost, file: string): string[] {
-  const general = served === undefined || host === 'serve' ? [] : functionWarnings(served, served, file)
-  return [...new Set([...warnings, ...general.map(({ message }) => message)])]
 }

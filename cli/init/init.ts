@@ -17,7 +17,7 @@ import { type FileEntry, writeFiles } from './write-files.ts'
 import { FUNCTION_HOSTS, type FunctionHost } from '../shared/function-project.ts'
 import type { CommonOptions } from '../shared/load-config.ts'
 import { ownCommand } from '../shared/own-command.ts'
-import { printLines } from '../shared/print.ts'
+import { printLines, USAGE_EXIT_CODE } from '../shared/print.ts'
 import { shellWord } from '../shared/shell-word.ts'
 
 interface InitOptions extends CommonOptions {
@@ -79,8 +79,9 @@ async function upgrade(platform: string | undefined, options: GivenOptions): Pro
   if (options.source !== undefined || options.isFileNamed) {
     throw new RollcallError('usage', "--upgrade keeps the project's config. Remove --source and --config.")
   }
-  printLines(await upgradeProjects(platform, { flag: options.app, pack: packRunningPackage }))
-  return 0
+  const { isDone, lines } = await upgradeProjects(platform, { flag: options.app, pack: packRunningPackage })
+  printLines(lines, isDone ? undefined : process.stderr)
+  return isDone ? 0 : USAGE_EXIT_CODE
 }
 
 async function filesFor(platform: string | undefined, options: GivenOptions): Promise<InitOutput> {

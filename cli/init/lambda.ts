@@ -4,7 +4,13 @@ import { OWN_TABLE, readDeployment, readScheduled } from '../deploy/lambda.ts'
 import { functionPart, type RawConfig } from '../deploy/function-config.ts'
 import { CDK_DEPLOY } from '../shared/function-project.ts'
 import { findExistingName } from './deployment-name.ts'
-import { configForHost, functionConfigText, type HostConfig, topologiesWithRegistry } from './function-config.ts'
+import {
+  configForHost,
+  functionConfigText,
+  hasOwnAuth,
+  type HostConfig,
+  topologiesWithRegistry,
+} from './function-config.ts'
 import { CONFIG } from './output.ts'
 import {
   ALERT_GUIDE,
@@ -68,9 +74,9 @@ export function lambdaFiles(given: ProjectConfig, archive: PackageArchive): Host
 }
 
 /** Whether a config is deployed as a scheduled controller. */
-export function isScheduledConfig({ distribution, auth }: RawConfig): boolean {
-  const { mode } = (distribution as { beam?: RawConfig } | undefined)?.beam ?? {}
-  return mode === 'controller' && auth === undefined
+export function isScheduledConfig(raw: RawConfig): boolean {
+  const { mode } = (raw['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
+  return mode === 'controller' && !hasOwnAuth(raw)
 }
 
 /** Only a new stack gets `alert`. An existing one may have healthy nodes that send no reports. */

@@ -1,6 +1,6 @@
 // Generates a plain rollcall.yaml from the project's libcluster or dns_cluster config, for a project that is not on Kubernetes or Fly.io.
 import { placeholder } from '../../core/config/text/placeholders.ts'
-import { type SecretVariable, withSecretVariables } from '../config/literal-secrets.ts'
+import { type SecretVariable, withSecretVariables } from '../deploy/literal-secrets.ts'
 import { configText } from './config-text.ts'
 import { CONFIG, type InitOutput } from './output.ts'
 import { type Clustering, describeClustering } from './project/clustering.ts'

@@ -3,15 +3,13 @@ import { fieldsOf, parseYaml } from '../../agent/config/yaml.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { functionSourceSchemas } from '../../core/config/function-config.ts'
 import { placeholder } from '../../core/config/text/placeholders.ts'
-import { requireUsable } from '../../core/config/value-checks.ts'
 import { knownKeys } from '../../core/schema/errors.ts'
 import { postgresOptionsSchema } from '../../core/sources/postgres.ts'
-import { functionSources } from '../config/function-warnings.ts'
+import { functionSources } from '../config/findings.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import type { FunctionHost } from '../shared/function-project.ts'
 import { shellWord } from '../shared/shell-word.ts'
 import { toFlowYaml } from './config-text.ts'
-import { configWith } from './function-config.ts'
 import { type Clustering, describeClustering } from './project/clustering.ts'
 import { isForProduction } from './strategies/choose.ts'
 import { strategyNamed } from './strategies/table.ts'
@@ -37,10 +35,7 @@ const EXAMPLES = { lambda: 'ec2: { tags: { app: shop } }', serve: DNS_EXAMPLE, w
 
 /** Reads the values of the flag. The host's generator validates the options of the sources. */
 export function readSources(texts: readonly string[], target: SourceTarget): RawConfig[] {
-  const sources = texts.map((text) => readSource(text, target))
-  const raw = configWith(sources)
-  requireUsable({ raw, given: raw, file: SOURCE_FLAG, env: {} })
-  return sources
+  return texts.map((text) => readSource(text, target))
 }
 
 function readSource(text: string, { host, app }: SourceTarget): RawConfig {

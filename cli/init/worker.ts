@@ -29,8 +29,10 @@ export function workerFiles(given: ProjectConfig, archive: PackageArchive): Host
   const { raw, notes, tokens } = configForHost(given.raw, { store: 'durable-object' })
   const deployed = withoutLiteralSecrets(functionPart(raw), given)
   const required = variablesOf(JSON.stringify(deployed.raw))
-  const settings = { secrets: { required }, durable_objects: { bindings: [{ name: 'REGISTRY' }] } }
-  checkWorkerConfig(deployed.raw, settings, { file: given.file, env: deployed.env })
+  const durable_objects = { bindings: [{ name: 'REGISTRY' }], code_update_strategy: { mode: 'immediate' } }
+  const warnings: string[] = []
+  const origin = { file: given.file, env: deployed.env, warn: (message: string) => void warnings.push(message) }
+  checkWorkerConfig(deployed.raw, { secrets: { required }, durable_objects }, origin)
   const { name, notes: nameNotes } = nameFunction(given, 'worker')
   const content = {
     packages: WORKER_PACKAGES,
@@ -49,7 +51,7 @@ export function workerFiles(given: ProjectConfig, archive: PackageArchive): Host
       `${wranglerCommand('deploy')}${required.length > 0 ? ' --secrets-file .dev.vars' : ''}`,
     ],
   }
-  return { ...packageDirectory(directory, content, archive), served: deployed.raw, tokens }
+  return { ...packageDirectory(directory, content, archive), served: deployed.raw, tokens, warnings }
 }
 
 function settingsText(name: string, secrets: readonly string[]): string {

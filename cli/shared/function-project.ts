@@ -1,7 +1,7 @@
 // Recognizes the directories that `rollcall init worker`, `init lambda` and `init serve` have written, and finds their
 // config. A Worker's project may have it in wrangler's config, as ROLLCALL_CONFIG.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { parseJson } from '../../core/common/json.ts'
@@ -37,6 +37,18 @@ export function projectIn(directory: string): FunctionProject | undefined {
   if (has(wranglerFileIn(directory), 'worker.js', 'check.js')) return { directory, host: 'worker' }
   if (has('cdk.json', 'stack.ts', 'bundle.ts')) return { directory, host: 'lambda' }
   return has(CONFIG_FILE) && namesDeployment(join(directory, 'package.json')) ? { directory, host: 'serve' } : undefined
+}
+
+/** What a project deploys to. `scheduled` is a controller on Lambda. Throws `config` if cdk.json cannot be read. */
+export function targetOf({ directory, host }: FunctionProject): FunctionHost | 'scheduled' {
+  return host === 'lambda' && 'subnets' in readCdkContext(directory) ? 'scheduled' : host
+}
+
+/** The same for a config file, if it is a project's. */
+export function hostOfConfig(file: string): FunctionHost | 'scheduled' | undefined {
+  if (isWranglerFile(file)) return 'worker'
+  const project = basename(file) === CONFIG_FILE ? projectIn(dirname(file)) : undefined
+  return project && targetOf(project)
 }
 
 /** Any config may lie beside a package.json that is missing or belongs to another user. */

@@ -2,7 +2,8 @@ import { printable, printableJson } from '../../core/common/excerpt.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import type { CommandResult } from '../../agent/server/control-client.ts'
 
-// The user can correct these errors in the command line or in the config. They exit with 2, all others with 1.
+/** The exit code for an error that the user can correct in the command line or in the config. Any other has 1. */
+export const USAGE_EXIT_CODE = 2
 const USAGE_ERRORS = new Set(['config', 'usage', 'auth_not_configured'])
 
 let reservedWrite: typeof process.stdout.write | undefined
@@ -41,7 +42,7 @@ export function printJson(document: object): void {
 export function printError(error: unknown, { debug = false }: { debug?: boolean | undefined }): number {
   if (error instanceof RollcallError) {
     printLines([error.message], process.stderr)
-    return USAGE_ERRORS.has(error.code) ? 2 : 1
+    return USAGE_ERRORS.has(error.code) ? USAGE_EXIT_CODE : 1
   }
   const { message, stack } = error instanceof Error ? error : new Error(String(error))
   const text = debug

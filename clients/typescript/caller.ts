@@ -87,6 +87,7 @@ const ADVICE: Readonly<Record<number, string>> = {
 }
 const ADVICE_BY_CODE: Readonly<Record<string, string>> = {
   verb_forbidden: SCOPE_ADVICE,
+  tls_required: 'Rotate the token, and use an https:// URL. On a private network, see allowPlainHttp.',
   no_registry: "Add a registry to the function's topology, or do not register with it.",
   left: 'Restart the node to get a new id. With rollcall once, wait for three times the ttl.',
   replaced:

@@ -28,7 +28,7 @@ export const membersDocumentSchema = z.object({
   /** A source is failing, and its last response is used instead. */
   stale: z.boolean(),
   members: z.array(listedMemberSchema),
-  /** The `hosts` of a topology with a registry, while a member is outside them. Do not dial such a member. */
+  /** The hosts that the topology allows, while a member is outside them. Do not dial such a member. */
   hosts: z.optional(z.array(z.string())),
   /**
    * `ageMs`: how long ago the last response was requested, also for a failing source; for a source that has never responded, how long ago it

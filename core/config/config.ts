@@ -1,17 +1,16 @@
-// The schema of `rollcall.yaml`, and {@link parseConfig}. Parsing replaces `${NAME}` (text/interpolation.ts), checks single values
-// (value-checks.ts), validates against the schema, and then applies the rules that span several sections, such as those for a controller. The
-// part that a discovery function reads is in function-config.ts, so that a Worker does not bundle the rest.
+// The schema of `rollcall.yaml`, and {@link parseConfig}. Parsing validates the config (review.ts), and then applies
+// the rules that span several sections, such as those for a controller. The part that a discovery function reads is in
+// function-config.ts, so that a Worker does not bundle the rest.
 import * as z from 'zod/mini'
 import { configError, describeGot, ruleError, unknownName, valueAt } from '../schema/errors.ts'
 import { controllerTopology, rejectBasenamePattern, checkControllerSource } from './controller.ts'
 import { controlPathOf, MAX_CONTROL_BYTES } from './control-path.ts'
 import { withRemovalByDefault } from './default-disconnect.ts'
-import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
+import type { ConfigOrigin } from './text/interpolation.ts'
 import { locatedError } from './text/error-position.ts'
 import { nearest } from '../schema/did-you-mean.ts'
 import { RollcallError } from '../common/error.ts'
 import { quoteName } from '../common/excerpt.ts'
-import { nodeListWarnings } from './node-lists.ts'
 import type { NameRule } from '../model/allowlist.ts'
 import { isErlangName } from '../model/node-name.ts'
 import { expectedName } from '../model/parse-name.ts'
@@ -22,17 +21,12 @@ import {
   sharedConfigShape,
   type SourceConfig,
   topologyConfigs,
-  validate,
 } from './function-config.ts'
 import { node, text } from '../schema/fields.ts'
 import { command } from '../sources/exec.ts'
 import { customSourceSchema, isPlugin } from '../sources/custom.ts'
 import { sourceSchemas } from './source-kinds.ts'
-import { fileAt, positionOf } from './text/positions.ts'
-import { groupWarnings } from './group-warnings.ts'
-import { registryWarnings } from './registry-warnings.ts'
-import { requireUsable, valueWarnings } from './value-checks.ts'
-import { createWarn, durationWarnings, type Warn } from './warnings.ts'
+import { validate } from './review.ts'
 
 export type { AuthEntry, SourceConfig, TopologyConfig } from './function-config.ts'
 
@@ -143,7 +137,11 @@ const listen = z.string().check(
   z.refine((address) => Number(/\d+$/.exec(address)) <= 65_535, { error: 'expected a port of at most 65535' }),
 )
 
-const { $schema, topologies, auth, cors, log } = sharedConfigShape(sourceSchemas, unknownSource, customSourceSchema)
+const { $schema, topologies, auth, allowPlainHttp, cors, log } = sharedConfigShape(
+  sourceSchemas,
+  unknownSource,
+  customSourceSchema,
+)
 
 /** The schema of `rollcall.yaml`, printed by `rollcall schema`. */
 export const configSchema = z.strictObject({
@@ -162,6 +160,7 @@ export const configSchema = z.strictObject({
     { leaveOnExit: false },
   ),
   auth,
+  allowPlainHttp,
   cors,
   log,
 })
@@ -189,7 +188,7 @@ function refuseVariable(_env: object, name: string): never {
 /**
  * Validates a config, and fills in its defaults. `raw` is an object with the keys of `rollcall.yaml`. `origin` names it
  * in messages, and has the values for `${NAME}`. Throws `config` with the file, the option's path and the problem.
- * Values that are accepted but probably wrong are reported in `warnings`.
+ * `warnings` has what to check in a config that is accepted.
  *
  * @example
  * const raw = { topologies: { web: { sources: [{ dns: { query: '${DNS_QUERY}', basename: 'app' } }] } } }
@@ -198,31 +197,17 @@ function refuseVariable(_env: object, name: string): never {
  */
 export function parseConfig(raw: RawConfig, origin: ConfigOrigin = INLINE): Config {
   try {
-    const values = { ...origin, raw, given: interpolate(raw, origin) }
-    requireUsable(values)
-    const built = buildConfig(raw, values.given, origin)
+    const { parsed, warnings } = validate(raw, { ...origin, schema: configSchema, sources: sourceSchemas })
+    const built = buildConfig(raw, parsed, origin)
     const config = hasCustomDisconnect(built) ? withRemovalByDefault(built) : built
-    const warn = warnIn(raw, origin.file)
-    const warnings = [
-      ...durationWarnings(configSchema, raw, warn),
-      ...valueWarnings(values, warn),
-      ...nodeListWarnings(values.given, warn),
-      ...registryWarnings(config, warn),
-      ...groupWarnings(config, warn, { isController: isController(config) }),
-    ]
     return warnings.length === 0 ? config : { ...config, warnings }
   } catch (error) {
     throw locatedError(error, raw, origin)
   }
 }
 
-/** Returns a function that creates warnings with their option's line in `file`, whose content is `raw`. */
-export function warnIn(raw: unknown, file: string): Warn {
-  return createWarn((path) => fileAt(file, positionOf(raw, path)))
-}
-
-function buildConfig(raw: unknown, interpolated: unknown, origin: ConfigOrigin): Config {
-  const { $schema: _editors, topologies, ...rest } = validate(raw, { ...origin, schema: configSchema })
+function buildConfig(raw: unknown, parsed: z.output<typeof configSchema>, origin: ConfigOrigin): Config {
+  const { $schema: _editors, topologies, ...rest } = parsed
   requireShortControl(rest.agent, origin.file)
   if (rest.node !== undefined && nameRuleOf(rest) === 'erlang' && !isErlangName(rest.node)) {
     throw configError(origin.file, ['node'], `${expectedName(rest.node)}, ${describeGot(raw, ['node'])}`)
@@ -250,7 +235,7 @@ function buildConfig(raw: unknown, interpolated: unknown, origin: ConfigOrigin):
       throw configError(origin.file, ['agent', 'leaveOnExit'], sentence)
     }
     const controlled = Object.entries(configs).map(([topology, each]) => {
-      const hasInterval = valueAt(interpolated, ['topologies', topology, 'interval']) !== undefined
+      const hasInterval = valueAt(raw, ['topologies', topology, 'interval']) !== undefined
       const followsTtl = !hasInterval && each.sources.some(({ kind }) => kind === 'dns')
       return [
         topology,

@@ -1,21 +1,12 @@
 // The part of the config that agents and discovery functions share: topologies, sources, `auth`, `cors` and `log`. The set of sources is a
 // parameter, so each host bundles only the schemas of the sources that it can query. config.ts adds the rest for agents.
 import * as z from 'zod/mini'
-import {
-  type ConfigPath,
-  configError,
-  describeGot,
-  explainIssues,
-  knownKeys,
-  ruleError,
-  unknownName,
-} from '../schema/errors.ts'
-import { type Dialable, isHostEntry } from '../model/allowlist.ts'
+import { type ConfigPath, configError, knownKeys, ruleError, unknownName } from '../schema/errors.ts'
+import { type Dialable, isHostEntry, PRIVATE_HOSTS } from '../model/allowlist.ts'
 import { intervalSchema } from '../schema/duration.ts'
-import { type ConfigOrigin, interpolate } from './text/interpolation.ts'
-import { parseTyped } from './text/coerce.ts'
+import type { ConfigOrigin } from './text/interpolation.ts'
 import type { MeshShape } from '../model/mesh-shape.ts'
-import { requirePlainLists } from './node-lists.ts'
+import { validate } from './review.ts'
 import { type ResolvedPolicy, resolvePolicy } from './default-disconnect.ts'
 import { policySchema } from './policy-schema.ts'
 import { text } from '../schema/fields.ts'
@@ -24,7 +15,7 @@ import { httpOptionsSchema } from '../sources/http.ts'
 import { registryOptionsSchema } from '../sources/registry.ts'
 import { noneOptionsSchema, staticOptionsSchema } from '../sources/static.ts'
 import { isInCalendar, UNTIL } from './token-expiry.ts'
-import type { ConfigWarning } from './warnings.ts'
+import type { ConfigWarning } from './findings.ts'
 
 /** The log levels, from the most output to none. */
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const
@@ -32,12 +23,14 @@ export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const
 /** The part of the config that a function uses, after parsing: durations in ms, defaults filled in, each source with its id. */
 export interface FunctionConfig {
   topologies: Record<string, TopologyConfig>
-  /** Who may call the discovery function. If absent, a host rejects all requests or serves loopback only. */
-  auth?: 'none' | AuthEntry[] | undefined
+  /** Who may call the discovery function. If absent, a host does not start, or rejects all requests. */
+  auth?: 'none' | 'local' | AuthEntry[] | undefined
+  /** Whether a token may come over plain HTTP from a public address. @default false */
+  allowPlainHttp?: boolean | undefined
   /** The origins that may call the discovery function from a browser (CORS). */
   cors?: string[] | undefined
   log: { level: (typeof LOG_LEVELS)[number] }
-  /** Values that are accepted but probably wrong. Agents and functions log each one at startup. @default none */
+  /** What to check in a config that is accepted. Agents and functions log each one at startup. @default none */
   warnings?: readonly ConfigWarning[] | undefined
 }
 
@@ -48,6 +41,8 @@ export interface TopologyConfig extends Dialable, ResolvedPolicy {
   /** Whether DNS is also queried when a TTL ends. Set for a controller whose config has no `interval`. @default false */
   followsTtl?: boolean
   sources: SourceConfig[]
+  /** The default of `hosts` for a registry that has other sources beside it. It does not limit those. @default none */
+  registryHosts?: readonly string[]
   /** Which members a node connects to. @default 'full' */
   mesh?: MeshShape | undefined
   /** With `basename`, the nodes that share a name before the `@` form a cluster of their own. @default no groups */
@@ -86,7 +81,10 @@ const hostEntry = z.string().check(
   z.refine(isHostEntry, {
     error: 'expected an IP address, a CIDR range like 10.0.0.0/8, or a host name like *.internal',
   }),
+  z.refine((entry) => entry !== 'any', ruleError('in a list, any is a host name. To allow all, write hosts: any.')),
 )
+
+const hostsSchema = z.union([z.literal('any'), z.array(hostEntry).check(z.minLength(1))])
 
 const wrongHash = { error: 'expected the 64 hexadecimal digits that rollcall token prints' }
 const guessable = ruleError(
@@ -165,7 +163,7 @@ export function sharedConfigShape(
   const topologySchema = z.strictObject({
     interval: z._default(intervalSchema, 5_000),
     sources: z.array(sourceSchema),
-    hosts: z.optional(z.array(hostEntry).check(z.minLength(1))),
+    hosts: z.optional(hostsSchema),
     policy: z.prefault(policySchema, {}),
     mesh: z.optional(meshSchema),
     groupBy: z.optional(z.enum(['basename'])),
@@ -178,7 +176,8 @@ export function sharedConfigShape(
         error: ({ code }) => (code === 'invalid_key' ? 'expected a name for the topology' : someTopology),
       })
       .check(z.refine((topologies) => Object.keys(topologies).length > 0, someTopology)),
-    auth: z.optional(z.union([z.literal('none'), z.array(authEntrySchema)])),
+    auth: z.optional(z.union([z.enum(['none', 'local']), z.array(authEntrySchema)])),
+    allowPlainHttp: z.optional(z.boolean()),
     cors: z.optional(z.array(originSchema)),
     log: z._default(z.strictObject({ level: z._default(z.enum(LOG_LEVELS), 'info') }), { level: 'info' }),
   }
@@ -201,23 +200,16 @@ export function parseFunctionConfig(
   origin: ConfigOrigin,
   sources: Readonly<Record<string, z.ZodMiniType>> = functionSourceSchemas,
 ): FunctionConfig {
-  const { topologies, auth, cors, log } = validate(raw, { ...origin, schema: functionConfigSchema(sources) })
-  return { topologies: topologyConfigs(topologies, origin.file, sources), auth, ...(cors && { cors }), log }
-}
-
-/** Replaces `${NAME}` in `raw` and validates the result. Throws `config` with the file, the option's path and the problem. */
-export function validate<Parsed>(
-  raw: unknown,
-  { file, env, schema }: ConfigOrigin & { schema: z.ZodMiniType<Parsed> },
-): Parsed {
-  if (typeof raw !== 'object' || raw === null || Array.isArray(raw)) {
-    throw configError(file, [], `expected a map with the key topologies, ${describeGot(raw, [])}`)
+  const { parsed, warnings } = validate(raw, { ...origin, schema: functionConfigSchema(sources), sources })
+  const { topologies, auth, allowPlainHttp, cors, log } = parsed
+  return {
+    topologies: topologyConfigs(topologies, origin.file, sources),
+    auth,
+    ...(allowPlainHttp && { allowPlainHttp }),
+    ...(cors && { cors }),
+    log,
+    ...(warnings.length > 0 && { warnings }),
   }
-  const given = interpolate(raw, { file, env })
-  requirePlainLists(raw, given, file)
-  const parsed = parseTyped(schema, given, raw)
-  if (parsed.success) return parsed.data
-  throw explainIssues(file, parsed.error.issues, raw)
 }
 
 /** Gives each source its id. `schemas` has the options of each kind. Throws `config` if two sources of one topology have the same name. */
@@ -227,19 +219,32 @@ export function topologyConfigs(
   schemas: Readonly<Record<string, z.ZodMiniType>>,
 ): Record<string, TopologyConfig> {
   return Object.fromEntries(
-    Object.entries(topologies).map(([topology, { interval, sources, hosts, policy, mesh, groupBy, alert }]) => [
-      topology,
-      {
-        intervalMs: interval,
-        sources: sourceConfigs(sources, { file, topology, schemas }),
-        ...(hosts && { hosts }),
-        ...resolvePolicy(policy, mesh),
-        ...(mesh && { mesh }),
-        ...(groupBy && { groupBy }),
-        ...(alert && { alert }),
+    Object.entries(topologies).map(
+      ([topology, { interval, sources: entries, hosts, policy, mesh, groupBy, alert }]) => {
+        const sources = sourceConfigs(entries, { file, topology, schemas })
+        const config = {
+          intervalMs: interval,
+          sources,
+          ...resolveHosts(hosts, sources),
+          ...resolvePolicy(policy, mesh),
+          ...(mesh && { mesh }),
+          ...(groupBy && { groupBy }),
+          ...(alert && { alert }),
+        }
+        return [topology, config]
       },
-    ]),
+    ),
   )
+}
+
+/** With a registry, a token is enough to choose what the nodes dial. So by default it may list only private hosts. */
+function resolveHosts(
+  hosts: z.infer<typeof hostsSchema> | undefined,
+  sources: readonly SourceConfig[],
+): Pick<TopologyConfig, 'hosts' | 'registryHosts'> {
+  if (hosts !== undefined) return hosts === 'any' ? {} : { hosts }
+  if (!sources.some(({ kind }) => kind === 'registry')) return {}
+  return sources.length === 1 ? { hosts: PRIVATE_HOSTS } : { registryHosts: PRIVATE_HOSTS }
 }
 
 function sourceConfigs(

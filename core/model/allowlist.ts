@@ -35,6 +35,18 @@ interface AddressRange {
   readonly width: number
 }
 
+/** The private, carrier-grade NAT, unique local and loopback ranges. No range matches the name localhost. */
+export const PRIVATE_HOSTS: readonly string[] = [
+  '10.0.0.0/8',
+  '172.16.0.0/12',
+  '192.168.0.0/16',
+  '100.64.0.0/10',
+  'fc00::/7',
+  '127.0.0.0/8',
+  '::1',
+  'localhost',
+]
+
 // Each plan checks every member against every entry of `hosts`, so an entry is parsed only once.
 const ranges = new Map<string, AddressRange | undefined>()
 
@@ -93,7 +105,10 @@ export function isHostEntry(entry: string): boolean {
   return entry === address || (/^\d+$/.test(length) && Number(length) <= bits.length)
 }
 
-function allows(hosts: readonly string[], host: string): boolean {
+/** Whether `hosts` allows an IP address or a host name. */
+export function allows(hosts: readonly string[], host: string): boolean {
+  // This is the fast way for a long list of single hosts. A range is not a host.
+  if (hosts.includes(host) && !host.includes('/')) return true
   const bits = bitsOf(host)
   return hosts.some((entry) => {
     const range = rangeOf(entry)

@@ -1,6 +1,6 @@
 // Durations are written with a unit (`250ms`, `5s`, `2m`, `1h`) and are numbers of ms after parsing.
 import * as z from 'zod/mini'
-import type { ConfigPath, IssueParams } from './errors.ts'
+import type { IssueParams } from './errors.ts'
 
 const UNITS: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }
 const DURATION = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/
@@ -8,8 +8,6 @@ const INTERVAL = /^(never|\d+(\.\d+)?(ms|s|m|h))$/
 // A number without a unit is ambiguous: some readers assume seconds, others milliseconds.
 const BARE = /^\d+(\.\d+)?$/
 const EXPECTED = 'expected a duration like 250ms, 5s, 2m or 1h'
-// The schemas that read a plain number as ms.
-const acceptsNumbers = new WeakSet()
 
 /** Parses `250ms`, `5s`, `2m` or `1h` into ms; undefined for anything else. */
 export function parseDuration(text: string): number | undefined {
@@ -19,12 +17,12 @@ export function parseDuration(text: string): number | undefined {
 }
 
 /** A duration in the config; a number of ms after parsing. */
-export const durationSchema = durationString(DURATION, EXPECTED, 0)
+export const durationSchema = durationString(DURATION, EXPECTED)
 
 /** Creates the schema of a duration of at least `minimum`; a number of ms after parsing. */
 export function durationFrom(minimum: string) {
   const minMs = msOf(minimum)
-  return durationString(DURATION, EXPECTED, minMs).check(z.gte(minMs, { error: `expected at least ${minimum}` }))
+  return durationString(DURATION, EXPECTED).check(z.gte(minMs, { error: `expected at least ${minimum}` }))
 }
 
 /** A timeout, in ms after parsing. 0 is rejected: it would leave no time at all, and does not mean "no limit". */
@@ -37,7 +35,6 @@ export const timeoutSchema = durationFrom('1ms')
 export const intervalSchema = durationString(
   INTERVAL,
   `${EXPECTED}, or never`,
-  100,
   z.refine((text) => text === 'never' || msOf(text) >= 100, { error: 'expected at least 100ms, or never' }),
 )
 
@@ -46,48 +43,18 @@ export function durationProblem(text: string): string {
   return BARE.test(text) ? noUnit(text) : `${EXPECTED}, got ${JSON.stringify(text)}`
 }
 
-/**
- * Creates the schema of a duration string. A plain number is read as ms, with a warning. Below `minMs` it was probably
- * meant as seconds, and is rejected.
- */
-function durationString(form: RegExp, expected: string, minMs: number, ...checks: z.core.$ZodCheck<string>[]) {
+/** Creates the schema of a duration string. Only 0 needs no unit, because it is the same in all. */
+function durationString(form: RegExp, expected: string, ...checks: z.core.$ZodCheck<string>[]) {
   const withUnit = z
-    .transform((given) => (typeof given === 'number' && given >= minMs ? `${given}ms` : given))
+    .transform((given) => (given === 0 ? '0ms' : given))
     .check(
       z.refine((given) => typeof given === 'object' || !BARE.test(given as string), {
         error: ({ input }) => noUnit(input),
         params: { explain: noUnit } satisfies IssueParams,
       }),
     )
-  acceptsNumbers.add(withUnit)
   const text = z.string(expected).check(z.regex(form, expected), ...checks)
   return z.pipe(withUnit, z.pipe(text, z.transform(msOf)))
-}
-
-/** The schemas nested in a zod schema. Each kind of schema has some of these fields. */
-interface InnerSchemas {
-  readonly shape?: Readonly<Record<string, unknown>>
-  readonly options?: readonly unknown[]
-  readonly innerType?: unknown
-  readonly in?: unknown
-  readonly out?: unknown
-  readonly element?: unknown
-  readonly valueType?: unknown
-}
-
-/**
- * Lists the durations in `value` that are plain numbers, except 0, which is the same in every unit. It walks the schema, because the key alone
- * is not enough: the `ttl` of `gossip` counts hops, and a query parameter may be called `timeout`.
- */
-export function bareDurations(schema: unknown, value: unknown, path: ConfigPath = []): ConfigPath[] {
-  const def = (schema as z.core.$ZodType | undefined)?._zod?.def as InnerSchemas | undefined
-  if (!def || !value || typeof value === 'string') return []
-  if (acceptsNumbers.has(schema as object)) return typeof value === 'number' ? [path] : []
-  const { shape, element, valueType = element, options = [def.innerType, def.in, def.out] } = def
-  if (!shape && !valueType) return options.flatMap((each) => bareDurations(each, value, path))
-  return Object.entries(value).flatMap(([key, entry]) =>
-    bareDurations(valueType ?? shape?.[key], entry, [...path, element ? Number(key) : key]),
-  )
 }
 
 function noUnit(raw: unknown): string {

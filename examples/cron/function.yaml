@@ -1,4 +1,5 @@
-# The discovery function. Without `auth`, it serves only this machine.
+# The discovery function. With `auth: local`, it serves only this machine.
+auth: local
 topologies:
   web:
     sources:

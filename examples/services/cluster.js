@@ -6,8 +6,9 @@ import { serve } from 'rollcall/functions/node'
 
 const ports = (process.env.PORTS ?? '3001 3002 3003').split(' ')
 // A new registry cannot confirm a drain during its first ttl, so this one has a short one.
-const web = { interval: '1s', sources: [{ registry: { store: 'memory', ttl: '10s' } }] }
-const { url, close } = await serve({ config: parseConfig({ topologies: { web }, log: { level: 'warn' } }), port: 0 })
+const web = { interval: '1s', hosts: ['127.0.0.1'], sources: [{ registry: { store: 'memory', ttl: '10s' } }] }
+const config = parseConfig({ auth: 'local', topologies: { web }, log: { level: 'warn' } })
+const { url, close } = await serve({ config, port: 0 })
 
 const services = ports.map((port) => {
   const env = { ...process.env, ROLLCALL_URL: url, ROLLCALL_HOST: '127.0.0.1', PORT: port }

@@ -12,6 +12,7 @@ import type { HealthMonitor } from '../health/monitor.ts'
 import type { Reply } from '../http/problem.ts'
 import type { Sockets } from '../live/sockets.ts'
 import type { createRegistry } from '../registry/registry.ts'
+import type { Guard } from './middleware.ts'
 import type { RegistryAppOptions } from './registry-app.ts'
 import type { FunctionStats, RequestCounts } from './stats.ts'
 
@@ -21,6 +22,7 @@ export interface AppOptions extends RegistryAppOptions {
   topologies: Config['topologies']
   /**
    * The accepted tokens, or `none` to allow every caller. Without it, every call under /v1 gets `auth_not_configured`.
+   * `local` is a `config` error, because an app does not know where its callers are.
    */
   auth?: Config['auth'] | undefined
   /** The path below which the host serves this app, such as `/rollcall`. @default the root */
@@ -66,7 +68,9 @@ export interface FreezingHost {
 }
 
 /** {@link AppOptions}, and those that are not public. */
-export interface HostOptions extends AppOptions {
+export interface HostOptions extends Omit<AppOptions, 'guard'> {
+  /** @default allows every request */
+  guard?: Guard | undefined
   /** @default none: queries continue after the response */
   freezing?: FreezingHost | undefined
   /** @default none: the app starts without any state */

@@ -16,6 +16,8 @@ export interface Bindings {
   waitUntil?: (query: Promise<void>) => void
   /** Fast paths for reading request bodies. */
   shortcuts?: BodyShortcuts
+  /** The IP address at the other end of the connection. Only `rollcall serve` reads it. */
+  remoteAddress?: string | undefined
 }
 
 /** The current members of a topology, ready for a response. */

@@ -2,7 +2,7 @@
 // logs the request.
 import type { RollcallError } from '../../core/common/error.ts'
 import type { Log, LogLevel } from '../../runtime/log.ts'
-import type { RequestContext } from './context.ts'
+import type { Bindings, RequestContext } from './context.ts'
 import { NOT_CONNECTED_STATUS } from './strict.ts'
 import { corsHeaders, PREFLIGHT } from '../http/cors.ts'
 import { missingTokenHeader } from '../http/credentials.ts'
@@ -17,13 +17,16 @@ type Outgoing = Reply | Response
 /** The work of one route. */
 export type RouteHandler = (c: RequestContext) => Outgoing | Promise<Outgoing>
 
+/** Checks a request before anything else. It throws if the host refuses the request. */
+export type Guard = (request: Request, bindings: Bindings | undefined) => void
+
 /** What all routes of an app share. */
 export interface MiddlewareOptions {
   readonly log: Log
   readonly now: () => number
   readonly cors?: readonly string[] | undefined
   readonly compress?: Compress | undefined
-  readonly guard?: ((request: Request) => void) | undefined
+  readonly guard?: Guard | undefined
   /** Called for each response. `route` is `other` for an unknown path, so that callers cannot create metric labels. */
   readonly onResponse: (route: string, status: number, c: RequestContext) => void
 }
@@ -79,7 +82,7 @@ export function createMiddleware({ log, now, cors, compress, guard, onResponse }
     }
 
     try {
-      guard?.(c.req.raw)
+      guard?.(c.req.raw, c.env)
       const outgoing = shared && method === 'OPTIONS' ? PREFLIGHT : await handle(c)
       // A Response is from the owner of the topology or opens a socket, and is already logged.
       return outgoing instanceof Response ? outgoing : respond(outgoing)

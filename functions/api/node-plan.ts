@@ -1,11 +1,12 @@
 // Runs the core's plan for one node, on the cached responses of the sources.
-import { type CheckedDialable, hostOutside, nodesInside } from '../../core/model/allowlist.ts'
-import { isRegisteredErlangNode, type Member, memberNamed } from '../../core/model/member.ts'
+import { type CheckedDialable, hostOutside, nodesInside, withDialable } from '../../core/model/allowlist.ts'
+import { isRegisteredErlangNode, type Member, memberNamed, type Observation } from '../../core/model/member.ts'
 import { isErlangName, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
 import { droppedNodes } from '../../core/plan/dropped.ts'
 import { nextRequest, type PlanHost } from '../../core/plan/next-request.ts'
 import { planWithPeers } from '../../core/plan/plan.ts'
 import type { Plan, PlanTopology } from '../../core/plan/types.ts'
+import { registryIdOf } from '../cache/allowed-hosts.ts'
 import type { CachedSource } from '../cache/cached-source.ts'
 import { planRevisionOf } from '../cache/plan-revision.ts'
 import type { MembersSnapshot } from '../cache/snapshot.ts'
@@ -43,9 +44,11 @@ export function planFor(request: PlanRequest, cache: TopologyCache, refresh: Ref
   const { self, connected, ended, farewells, state } = request
   const { now, registration, isPolled = false, freezes = false } = parts
   const listed = memberNamed(cache.snapshot()?.members ?? [], self)
-  const outside = hostOutside(listed ?? { node: self }, cache.config.hosts)
+  // Another source may be about to list a node that has not registered.
+  const outside = hostOutside(listed ?? { node: self }, listed ? cache.snapshot()?.hosts : cache.config.hosts)
   const index = indexOf(cache, parts)
-  const topology = { ...topologyFor(request, cache, outside !== undefined), inside: index.inside }
+  const observations = observationsFor(self, cache, index)
+  const topology = { ...topologyFor(request, cache, outside !== undefined), observations, inside: index.inside }
   const topologies = { [cache.topology]: topology }
   const made = planWithPeers(state, { self, now: now(), links: connected, outcomes: ended, farewells, topologies })
   const { plan } = made
@@ -90,14 +93,28 @@ function indexOf(cache: TopologyCache, { dated }: NodePlanParts): ListIndex {
   const snapshot = cache.snapshot()
   if (snapshot === undefined) return { since: new Map() }
   const index = indexes.get(snapshot) ?? {
-    inside: nodesInside(snapshot.members, cache.config.hosts),
+    inside: nodesInside(snapshot.members, snapshot.hosts),
     since: new Map(snapshot.members.map(({ node }) => [node, dated({ node, status: 'up' }, cache).since])),
   }
   indexes.set(snapshot, index)
   return index
 }
 
-function topologyFor({ self, isText }: PlanRequest, cache: TopologyCache, isOutside: boolean): PlanTopology {
+/** Applies `registryHosts`. The plan's own `hosts` would also limit the nodes that it remembers from other sources. */
+function observationsFor(self: NodeName, cache: TopologyCache, { inside }: ListIndex): Observation[] {
+  const { config } = cache
+  if (config.registryHosts === undefined) return cache.observations()
+  const rules = { hosts: cache.snapshot()?.hosts ?? config.registryHosts, inside }
+  return cache
+    .observations()
+    .map((each) => (each.source === registryIdOf(config) ? withDialable(each, rules, { self }) : each))
+}
+
+function topologyFor(
+  { self, isText }: PlanRequest,
+  cache: TopologyCache,
+  isOutside: boolean,
+): Omit<PlanTopology, 'observations'> {
   const { config, sources } = cache
   // The Erlang client and scripts read the text, and a script may put its names into a command.
   const textNames = isErlangName(self) ? 'erlang' : 'shell-safe'
@@ -107,7 +124,6 @@ function topologyFor({ self, isText }: PlanRequest, cache: TopologyCache, isOuts
     policy: isOutside ? { ...config.policy, minPeers: config.policy.minPeers || 1 } : config.policy,
     names: isText ? textNames : undefined,
     sources: sources.map(({ id }) => id),
-    observations: cache.observations(),
   }
 }
 

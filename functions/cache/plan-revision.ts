@@ -28,8 +28,8 @@ function workingDigestOf({ sources }: TopologyCache, snapshot: MembersSnapshot):
 
 /** Omits the options of the sources, which may have secrets. */
 function hashOf({ config, sources }: TopologyCache, digest: bigint): string {
-  const { intervalMs, policy, mesh, hosts, allow, groupBy } = config
-  const rules = [intervalMs, policy, mesh, hosts, allow, groupBy]
+  const { intervalMs, policy, mesh, registryHosts, hosts, allow, groupBy } = config
+  const rules = [intervalMs, policy, mesh, hosts, registryHosts, allow, groupBy]
   return hash64(JSON.stringify([String(digest), sources.map(summaryOf), ...rules]))
 }
 

@@ -18,6 +18,8 @@ export interface MembersSnapshot {
   readonly at: number
   /** Sorted by name. */
   readonly members: readonly Member[]
+  /** The hosts that may be dialled. Undefined if all may. */
+  readonly hosts: readonly string[] | undefined
   /** Returns a snapshot with only these members. It keeps the revision of the full list. */
   only(members: readonly Member[]): MembersSnapshot
   /** Returns the `MembersDocument` as JSON, with all ages as of `time`. */
@@ -63,6 +65,8 @@ export interface SourceEntry {
 export interface MergedMembers {
   readonly members: readonly Member[]
   readonly digest: bigint
+  /** The hosts that may be dialled. @default all */
+  readonly hosts?: readonly string[] | undefined
   /** The digest of those that are outside `hosts`. */
   readonly outsideDigest?: bigint
 }
@@ -75,7 +79,6 @@ export interface SnapshotParts extends MergedMembers {
   at: number
   /** Whether a source is failing, so that its members come from an older response. */
   stale: boolean
-  hosts?: readonly string[] | undefined
 }
 
 // Compress from the third request on. A change in a large cluster wakes all its agents at once, but while nodes register one by one, almost
@@ -134,6 +137,7 @@ export function createSnapshot(parts: SnapshotParts): MembersSnapshot {
     digest,
     at,
     members,
+    hosts: parts.hosts,
     only: (some) => createSnapshot({ ...parts, members: some }),
     render: (time) => renderOnce(time).text,
     body(time) {

@@ -5,6 +5,7 @@ import { hostOutside } from '../../core/model/allowlist.ts'
 import { type Member, memberNamed, mergeMembers, type Observation, withMember } from '../../core/model/member.ts'
 import { noticesOf } from '../../core/model/notice.ts'
 import { digestOf } from '../../core/api/revision.ts'
+import { allowedHosts } from './allowed-hosts.ts'
 import {
   type CachedSource,
   type CachedSourceOptions,
@@ -56,8 +57,6 @@ export interface TopologyCache {
 export function createTopologyCache(options: TopologyCacheOptions): TopologyCache {
   const { topology, config, freshWaitMs = FRESH_WAIT_MS, runLookup, createSource = createCachedSource } = options
   const { now } = options.context
-  // With a registry, a token is enough to list a node, so agents need to know which ones they may dial.
-  const hosts = config.sources.some(({ kind }) => kind === 'registry') ? config.hosts : undefined
   let merged: MergedMembers | undefined
   let built: MembersSnapshot | undefined
   // When both expire, unless a source responds first: the last response of a failing source counts only for `stale`.
@@ -80,13 +79,12 @@ export function createTopologyCache(options: TopologyCacheOptions): TopologyCach
     if (sources.length > 0 && known.length === 0) return undefined
     merged ??= merge(
       known.map(({ members }) => members),
-      hosts,
+      allowedHosts(config, sources),
     )
     return createSnapshot({
       topology,
       sources: sources.map((source) => report(source, now(), config)),
       ...merged,
-      hosts,
       at: Math.min(now(), ...known.map(({ at }) => at)),
       stale: staleResponses.length > 0,
     })
@@ -119,7 +117,7 @@ export function createTopologyCache(options: TopologyCacheOptions): TopologyCach
       sources.find((source) => source.id === id)?.put(written)
       const named = responses().flatMap(({ members }) => memberNamed(members, written.member.node) ?? [])
       const [member] = mergeMembers([named])
-      changed(merged && member && now() < until ? replaced(merged, member, hosts) : undefined)
+      changed(merged && member && now() < until ? replaced(merged, member) : undefined)
     },
     onAnswer: (listener) => void listeners.push(listener),
   }
@@ -135,15 +133,16 @@ function observationOf(source: CachedSource): Observation | undefined {
 
 function merge(lists: readonly (readonly Member[])[], hosts: TopologyConfig['hosts']): MergedMembers {
   const members = mergeMembers(lists)
-  return { members, digest: digestOf(members), outsideDigest: outsideDigestOf(members, hosts) }
+  return { members, hosts, digest: digestOf(members), outsideDigest: outsideDigestOf(members, hosts) }
 }
 
 /** Replaces one member, or adds it, at the cost of that member. */
-function replaced(merged: MergedMembers, member: Member, hosts: TopologyConfig['hosts']): MergedMembers {
-  const { members, digest, outsideDigest = 0n } = merged
+function replaced(merged: MergedMembers, member: Member): MergedMembers {
+  const { members, hosts, digest, outsideDigest = 0n } = merged
   const before = [memberNamed(members, member.node) ?? []].flat()
   return {
     members: withMember(members, member),
+    hosts,
     digest: digest + digestOf([member]) - digestOf(before),
     outsideDigest: outsideDigest + outsideDigestOf([member], hosts) - outsideDigestOf(before, hosts),
   }

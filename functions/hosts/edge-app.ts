@@ -4,8 +4,8 @@
 import type { Hono } from 'hono'
 import { RollcallError } from '../../core/common/error.ts'
 import { readConfigVariable } from '../../core/config/from-env.ts'
-import { parseFunctionConfig } from '../../core/config/function-config.ts'
-import type { AppOptions, HostOptions } from '../api/app-options.ts'
+import { type FunctionConfig, parseFunctionConfig } from '../../core/config/function-config.ts'
+import type { HostOptions } from '../api/app-options.ts'
 import { buildApp } from '../api/app.ts'
 import { type Bindings } from '../api/context.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
@@ -35,8 +35,8 @@ export interface EdgeOptions
   bundledConfig?: string | undefined
   /** The schemas of the source kinds that the config may use. @default the kinds that every host supports */
   sources?: Parameters<typeof parseFunctionConfig>[2]
-  /** Finds the warnings of a valid config, from its raw form. The Worker has none, to keep its bundle small. @default none */
-  warningsOf?: (raw: unknown) => AppOptions['warnings']
+  /** Creates the guard for a config. @default allows every request */
+  guardFor?: (config: Omit<FunctionConfig, 'log'>) => HostOptions['guard']
 }
 
 /**
@@ -56,7 +56,7 @@ export function createEdgeApp(env: Env, options: EdgeOptions): Hono<{ Bindings: 
 
 /** Like {@link createEdgeApp}, but throws `config` if the config is invalid. */
 export function buildEdgeApp(env: Env, given: EdgeOptions): Hono<{ Bindings: Bindings }> {
-  const { sources, warningsOf, bundledConfig, ...options } = given
+  const { sources, guardFor, bundledConfig, ...options } = given
   const origin = { file: originOf(env, bundledConfig), env }
   const raw = readConfigVariable({
     file: 'The environment',
@@ -66,7 +66,7 @@ export function buildEdgeApp(env: Env, given: EdgeOptions): Hono<{ Bindings: Bin
   return buildApp({
     ...options,
     ...config,
-    warnings: warningsOf?.(raw),
+    guard: guardFor?.(config),
     logsFigures: true,
     log: createConsoleLog(log.level),
   })

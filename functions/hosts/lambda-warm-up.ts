@@ -29,7 +29,7 @@ function registriesOf({ sources, config }: TopologyCache): CachedSource[] {
 async function registerExample(): Promise<void> {
   const token = randomUUID()
   const config = {
-    topologies: { web: { sources: [{ registry: { store: 'memory' } }] } },
+    topologies: { web: { hosts: 'any', sources: [{ registry: { store: 'memory' } }] } },
     auth: [{ name: 'example', sha256: createHash('sha256').update(token).digest('hex'), verbs: ['register'] }],
     log: { level: 'warn' },
   }

@@ -1,5 +1,7 @@
 // Authentication and authorization. The config holds only the SHA-256 digest of each token, with its scopes (`verbs`), its topologies and a
 // pattern for its nodes. A config without `auth` refuses every caller, so a forgotten section never exposes the function.
+import { RollcallError } from '../../core/common/error.ts'
+import { AUTH_LOCAL } from '../../core/config/auth.ts'
 import type { AuthEntry, Config } from '../../core/config/config.ts'
 import { SCOPE_ADVICE } from '../../core/config/scopes.ts'
 import { expiryOf } from '../../core/config/token-expiry.ts'
@@ -31,10 +33,15 @@ const ANYONE: AuthEntry = {
   nodes: '*',
 }
 
-/** Creates the token check from `auth` of the config. Without `auth` it refuses every caller; `none` admits every caller. */
+/**
+ * Creates the token check from `auth` of the config. Without `auth` it refuses every caller; `none` admits every
+ * caller. Throws `config` for `local`.
+ */
 export function createAuthenticate(auth: Config['auth'], now: () => number = Date.now): Authenticate {
   if (auth === 'none') return () => ANYONE
   if (auth === undefined) return refuseAll
+  // `serve` limits the callers itself, and passes `none`.
+  if (auth === 'local') throw new RollcallError('config', `auth: ${AUTH_LOCAL}`)
   const known = new Map(auth.map((entry) => [entry.sha256, entry]))
   const digestOf = chooseDigest()
 

@@ -35,6 +35,7 @@ export const PROBLEMS = {
   topology_forbidden: 403,
   node_forbidden: 403,
   host_forbidden: 403,
+  tls_required: 403,
   not_found: 404,
   unknown_topology: 404,
   no_registry: 404,

@@ -35,7 +35,7 @@ export type FairQueue = (caller: AuthEntry, bytes: number) => Promise<void>
  * `too_many_requests`. With `auth: none` there is no limit, because all callers look the same.
  */
 export function withRateLimit(authenticate: Authenticate, auth: Config['auth'], now: () => number): Authenticate {
-  if (auth === undefined || auth === 'none') return authenticate
+  if (!Array.isArray(auth)) return authenticate
   const takeUnauthenticated = createBucket(UNAUTHENTICATED, now)
   const takes = new Map(auth.map((entry) => [entry, createBucket(CALLER, now)]))
 

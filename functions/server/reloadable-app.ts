@@ -1,13 +1,16 @@
 // The app of a server. A reload replaces it between two requests, and kept-state.ts has what the new one takes over.
 import { gzipSync } from 'node:zlib'
 import { RollcallError } from '../../core/common/error.ts'
+import { AUTH_MISSING } from '../../core/config/auth.ts'
 import type { FunctionConfig } from '../../core/config/function-config.ts'
 import { isLoopback } from '../../core/model/node-name.ts'
 import { createConsoleLog } from '../../runtime/console-log.ts'
 import type { Log } from '../../runtime/log.ts'
 import { transports } from '../../sources/shared/transports.ts'
 import { buildApp } from '../api/app.ts'
+import type { Bindings } from '../api/context.ts'
 import { compileOnce } from '../http/compiled-schemas.ts'
+import { createPlainHttpGuard } from '../http/plain-http.ts'
 import { problem } from '../http/problem.ts'
 import { createSockets, type Sockets } from '../live/sockets.ts'
 import { description, pageRoutes, readiness } from '../routes/host-routes.ts'
@@ -21,7 +24,7 @@ import type { LiveApp } from './websockets.ts'
 
 /** An app whose config can change. */
 export interface ReloadableApp {
-  readonly fetch: (request: Request) => Response | Promise<Response>
+  readonly fetch: (request: Request, remoteAddress: string | undefined) => Response | Promise<Response>
   /** The app that serves now, for a request that opens a WebSocket. */
   readonly current: () => LiveApp
   /** Serves this config from now on. If it throws, the previous one stays. */
@@ -37,10 +40,7 @@ interface ServerParts {
   readonly sqlite: SqliteStores
 }
 
-const WITHOUT_AUTH =
-  'the config has no auth, so every program on this machine can register nodes, and so may the callers of a proxy ' +
-  'on it: add a token (rollcall token creates one), or set auth: none'
-const BINDINGS = { shortcuts: { enforcesLength: true, compile: compileOnce } }
+const SHORTCUTS = { enforcesLength: true, compile: compileOnce }
 
 /** Creates the app. It throws as `serve` of functions/node.ts, and so does a reload. */
 export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }: ServerParts): ReloadableApp {
@@ -53,11 +53,8 @@ export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }
     polls: AbortController
     sockets: Sockets
   } {
-    const isOpen = config.auth === undefined
-    if (isOpen && !isLoopback(host)) {
-      const message = `Cannot serve on ${host} without auth in the config. Add a token (rollcall token creates one), or set auth: none.`
-      throw new RollcallError('auth_not_configured', message)
-    }
+    requireAuth(config, host)
+    const isLocal = config.auth === 'local'
     // A config that this host cannot serve must fail before the state changes.
     requireServable(config)
     const topologies = chooseStores(config.topologies)
@@ -68,7 +65,7 @@ export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }
       stores: { ...stores, sqlite: sqlite.open },
       kept: state.switchTo(topologies),
       topologies,
-      auth: config.auth ?? 'none',
+      auth: isLocal ? 'none' : config.auth,
       cors: config.cors,
       warnings: config.warnings,
       longPoll: polls.signal,
@@ -76,14 +73,13 @@ export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }
       compress: gzipSync,
       log,
       routes: { ...pageRoutes, '/openapi.json': description, '/readyz': readiness, '/metrics': metrics },
-      ...(isOpen && { guard: createHostCheck() }),
+      guard: isLocal ? createHostCheck() : createPlainHttpGuard(config, remoteAddressOf),
     })
-    if (isOpen) log.warn({ type: 'auth_missing' }, WITHOUT_AUTH)
     return { app, polls, sockets }
   }
 
   return {
-    fetch: (request) => current.app.fetch(request, BINDINGS),
+    fetch: (request, remoteAddress) => current.app.fetch(request, { shortcuts: SHORTCUTS, remoteAddress }),
     current: () => current,
     reload(config) {
       const previous = current
@@ -100,9 +96,23 @@ export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }
   }
 }
 
+/** A server speaks only plain HTTP. A renewal over an open socket has no address: its handshake was checked. */
+function remoteAddressOf(_request: Request, bindings: Bindings | undefined): string | undefined {
+  return bindings?.remoteAddress
+}
+
+function requireAuth({ auth }: FunctionConfig, host: string): void {
+  if (auth === undefined) throw new RollcallError('auth_not_configured', `Cannot serve: ${AUTH_MISSING}`)
+  if (auth !== 'local' || isLoopback(host)) return
+  const advice = 'Add the entry that rollcall token prints, or write auth: none to allow every caller.'
+  throw new RollcallError('auth_not_configured', `Cannot serve on ${host} with auth: local. ${advice}`)
+}
+
 /** Throws `config` for a source or a store that a server lacks. An app opens nothing until it is called. */
 export function requireServable({ topologies }: FunctionConfig): void {
-  buildApp({ ...supportedKinds(), stores, topologies, log: createConsoleLog('silent') })
+  const log = createConsoleLog('silent')
+  const chooseStores = createStoreChooser({ sqlite: { prepare: () => undefined }, log })
+  buildApp({ ...supportedKinds(), stores, topologies: chooseStores(topologies), log })
 }
 
 /** These loaders only name the kinds. Each source gets loaders with a signal of its own. */
@@ -111,9 +121,9 @@ function supportedKinds() {
 }
 
 /**
- * Without auth only programs on this machine may call. A web page could still use a browser on this machine: its host
- * name resolves to 127.0.0.1 (DNS rebinding). Such a request has the page's host name in its `Host` header, so this
- * check refuses it.
+ * With `auth: local`, only programs on this machine may call. A web page could still use a browser on this machine: its
+ * host name resolves to 127.0.0.1 (DNS rebinding). Such a request has the page's host name in its `Host` header, so
+ * this check refuses it.
  */
 function createHostCheck(): (request: Request) => void {
   // Callers use the same name again and again. To parse it each time would take a quarter of the time of a 304.
@@ -128,6 +138,7 @@ function createHostCheck(): (request: Request) => void {
 
 function refuseForeignHost(host: string): void {
   if (isLoopback(host.replace(/:\d+$/, ''))) return
-  const message = 'The Host header is not localhost, 127.0.0.1 or [::1]. Configure auth to serve other host names.'
+  const message =
+    'The Host header is not localhost, 127.0.0.1 or [::1]. To serve other host names, replace auth: local with tokens.'
   throw problem('host_forbidden', message)
 }

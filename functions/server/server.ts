@@ -20,7 +20,7 @@ export interface ServeOptions {
   log?: Log | undefined
   /** The TCP port; 0 picks a free one. @default 8787 */
   port?: number | undefined
-  /** The address to listen on. Without `auth` in the config it must be a loopback address. @default 127.0.0.1 */
+  /** The address to listen on. With `auth: local` it must be a loopback address. @default 127.0.0.1 */
   host?: string | undefined
   /** The directory for the registry's file, `rollcall.db`. @default the working directory */
   folder?: string | undefined
@@ -69,7 +69,7 @@ async function start(options: ServeOptions, sqlite: SqliteStores): Promise<Reloa
     IncomingMessage: SelectiveUpgrade,
   }
   const server = createAdaptorServer({
-    fetch: app.fetch,
+    fetch: (request, { incoming }) => app.fetch(request, incoming.socket.remoteAddress),
     hostname: 'localhost',
     serverOptions,
   }) as Server

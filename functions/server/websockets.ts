@@ -3,11 +3,12 @@ import { IncomingMessage, type Server, STATUS_CODES } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { WebSocket, WebSocketServer } from 'ws'
 import type { Log } from '../../runtime/log.ts'
+import type { Bindings } from '../api/context.ts'
 import { type HostSocket, MAX_MESSAGE_BYTES, type SocketBindings, type Sockets } from '../live/sockets.ts'
 
 /** An app with its sockets. */
 export interface LiveApp {
-  readonly app: { fetch(request: Request, bindings: SocketBindings): Response | Promise<Response> }
+  readonly app: { fetch(request: Request, bindings: Bindings & SocketBindings): Response | Promise<Response> }
   readonly sockets: Sockets
 }
 
@@ -59,6 +60,7 @@ export function serveWebSockets(server: Server, current: () => LiveApp, log: Log
       headers: incoming.headers as Record<string, string>,
     })
     const response = await app.fetch(request, {
+      remoteAddress: incoming.socket.remoteAddress,
       acceptSocket(use) {
         handshakes?.handleUpgrade(incoming, stream, head, (raw) => use(adapt(raw, sockets)))
         return new Response(null, { status: ACCEPTED })

@@ -33,7 +33,7 @@ const FILES = {
     sources:
       - static: { nodes: [a@h] }
       - dns: { query: web.test., basename: a, server: "udp://127.0.0.1:1" }
-      - ec2: { region: eu-west-1, basename: a, endpoint: "http://127.0.0.1:1" }
+      - ec2: { tags: {}, region: eu-west-1, basename: a, endpoint: "http://127.0.0.1:1" }
       - cloudmap: { region: eu-west-1, namespace: a, service: b, basename: a, endpoint: "http://127.0.0.1:1" }
       - postgres: { url: "postgres://a:b@127.0.0.1:1/c" }
 `,

@@ -35,8 +35,8 @@ it('a broken file is refused in the log, and the old config keeps serving', asyn
 })
 
 it('a reload changes the log level', async (t) => {
-  const { reload } = await startServe(t, { topologies, log: { level: 'silent' } })
-  assert.equal((await reload({ topologies })).type, 'reloaded')
+  const { reload } = await startServe(t, { ...configFor(), log: { level: 'silent' } })
+  assert.equal((await reload(configFor())).type, 'reloaded')
 })
 
 it('200 overlapping signals fail no request, and the last config wins', async (t) => {
@@ -57,11 +57,29 @@ it('200 overlapping signals fail no request, and the last config wins', async (t
   assert.doesNotMatch(stderr, /MaxListeners/)
 })
 
-it('a start or a reload without auth warns, and one with auth: none does not', async (t) => {
-  const { reload, log } = await startServe(t, { topologies })
-  const warnings = () => log().match(/"level":40.*"type":"auth_missing"/g)?.length
-  for (const config of [configFor('old'), { topologies, auth: 'none' }]) await reload(config)
-  assert.equal(warnings(), 1)
-  await reload({ topologies })
-  assert.equal(warnings(), 2)
+it('a reload that loses its auth, or has a misread value, keeps the running config', async (t) => {
+  const { url, reload } = await startServe(t, configFor('old'))
+  const bare = { ...configFor('new'), topologies: { web: { ...topologies.web, policy: { grace: 300 } } } }
+  assert.partialDeepStrictEqual(await reload({ topologies }), { type: 'reload_failed', code: 'auth_not_configured' })
+  assert.partialDeepStrictEqual(await reload(bare), { type: 'reload_failed', code: 'config' })
+  const statuses = [{}, as('new'), as('old')].map(async (init) => (await fetch(url + MEMBERS, init)).status)
+  assert.deepEqual(await Promise.all(statuses), [401, 401, 200])
+})
+
+it('a reload can revoke the last token that may register', async (t) => {
+  const { url, reload, log } = await startServe(t, configFor('leaked'))
+  assert.equal((await reload(configFor())).type, 'reloaded')
+  assert.equal((await fetch(url + MEMBERS, as('leaked'))).status, 401)
+  assert.match(log(), /no_register_scope/)
+})
+
+it('a start names each topology that gets the default hosts', async (t) => {
+  const all = { ...topologies, jobs: topologies.web, open: { ...topologies.web, hosts: 'any' } }
+  const { log, says } = await startServe(t, { auth: 'local', topologies: all })
+  await says(/"serving"/)
+  const named = Array.from(
+    log().matchAll(/"registry_without_hosts","path":\["topologies","(\w+)"/g),
+    ([, name]) => name,
+  )
+  assert.deepEqual(named, ['web', 'jobs'])
 })

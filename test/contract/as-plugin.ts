@@ -26,7 +26,7 @@ export function asUsersPlugin({ name, kind }) {
 
   async function parse(given) {
     // A busy machine can exceed the default timeout.
-    const options = kind === 'rancher' ? { timeout: HANG_MS, ...given } : given
+    const options = kind === 'rancher' ? { timeout: `${HANG_MS}ms`, ...given } : given
     const raw = { topologies: { web: { sources: [{ [path]: options }] } } }
     const origin = { file: 'rollcall.yaml', env: {} }
     config = parseConfig(raw, origin).topologies.web.sources[0]

@@ -36,7 +36,7 @@ describeContract({
 
 describe('serve', () => {
   const log = createMemoryLog()
-  const open = configOf({ topologies: TOPOLOGIES })
+  const open = configOf({ auth: 'local', topologies: TOPOLOGIES })
 
   /** Sends its own Host header, which fetch does not allow. */
   async function statusUnder(url: string, host: string): Promise<number | undefined> {
@@ -46,7 +46,12 @@ describe('serve', () => {
     return response.statusCode
   }
 
-  it('without auth serves this machine only, and no foreign host name that points to it', async (t) => {
+  it('does not start without auth, and says what to write', async () => {
+    const started = serve({ config: configOf({ topologies: TOPOLOGIES }), log, port: 0 })
+    await assert.rejects(started, { code: 'auth_not_configured', message: /rollcall token.*auth: local/ })
+  })
+
+  it('with auth: local serves this machine only, and no foreign host name that points to it', async (t) => {
     const { url, close } = await serve({ config: open, log, port: 0 })
     t.after(close)
     const { port } = new URL(url)
@@ -74,7 +79,7 @@ describe('serve', () => {
     }
   })
 
-  it('without auth refuses to listen on an address that others can reach', async () => {
+  it('with auth: local refuses to listen on an address that others can reach', async () => {
     for (const host of ['0.0.0.0', '::', '10.0.0.1', 'example.com', '']) {
       await assert.rejects(serve({ config: open, log, port: 0, host }), {
         code: 'auth_not_configured',
@@ -140,7 +145,7 @@ describe('serve', () => {
   })
 
   it('refuses a source that only an agent can query', async () => {
-    const config = configOf({ topologies: { web: { sources: [{ exec: { command: ['ls'] } }] } } })
+    const config = configOf({ auth: 'local', topologies: { web: { sources: [{ exec: { command: ['ls'] } }] } } })
     await assert.rejects(serve({ config, log, port: 0 }), { code: 'config', message: /source exec/ })
   })
 

@@ -164,7 +164,10 @@ describe('the documents', () => {
 
   /** A function with a registry that lists another node, and the page with the examples that call it. */
   async function serveRegistry(t: TestContext) {
-    const raw = { topologies: { web: { interval: '1s', sources: [{ registry: { store: 'memory', ttl: '3m' } }] } } }
+    const raw = {
+      auth: 'local',
+      topologies: { web: { interval: '1s', sources: [{ registry: { store: 'memory', ttl: '3m' } }] } },
+    }
     const config = parseConfig(raw, { file: 'README.md', env: {} })
     const log = { debug() {}, info() {}, warn() {}, error() {} }
     const directory = await mkdtemp(join(import.meta.dirname, 'example-'))
@@ -204,6 +207,7 @@ describe('the documents', () => {
     t.after(() => delete globalThis.rollcall)
 
     process.env.NEXT_PHASE = 'phase-production-build'
+    process.env.ROLLCALL_TOKEN = 'set-during-the-build-too'
     await evaluate('build')
     assert.equal((await client.members()).members.length, 1)
 

@@ -70,13 +70,13 @@ describe('the part of a rollcall.yaml that goes to Lambda', () => {
   })
 
   test('skips the variables that Lambda or the stack sets', () => {
-    const { variables, tables } = read([REGISTRY, 'ec2: { basename: app, region: "${AWS_REGION}" }'])
+    const { variables, tables } = read([REGISTRY, 'ec2: { tags: {}, basename: app, region: "${AWS_REGION}" }'])
     assert.deepEqual([variables, tables], [[], ['${ROLLCALL_TABLE}']])
   })
 
   test('says how long the slowest source may take', () => {
     assert.equal(read([DNS]).longestAskMs, 5_000)
-    assert.equal(read([DNS, 'ec2: { basename: app, timeout: 20s }']).longestAskMs, 20_000)
+    assert.equal(read([DNS, 'ec2: { tags: {}, basename: app, timeout: 20s }']).longestAskMs, 20_000)
     assert.equal(read(['static: { nodes: [a@h] }']).longestAskMs, 0)
   })
 
@@ -117,7 +117,7 @@ describe('the permissions of the function', () => {
   })
 
   test('allow it to list the instances in the regions of its ec2 sources', () => {
-    assert.deepEqual(allowed(EC2, 'ec2: { name: far, basename: app, region: us-west-2 }', DNS), [
+    assert.deepEqual(allowed(EC2, 'ec2: { tags: {}, name: far, basename: app, region: us-west-2 }', DNS), [
       {
         Effect: 'Allow',
         Action: ['ec2:DescribeInstances'],
@@ -293,7 +293,7 @@ describe('the stack', { skip: missingCdk() }, async () => {
     )
     assert.deepEqual(lambda.Environment, { Variables: { ROLLCALL_CONFIG: read([DNS]).config } })
     assert.equal('ReservedConcurrentExecutions' in lambda, false)
-    const slow = template(read(['ec2: { basename: app, timeout: 19500ms }']), { concurrency: 10 })
+    const slow = template(read(['ec2: { tags: {}, basename: app, timeout: 19500ms }']), { concurrency: 10 })
     const { Timeout, ReservedConcurrentExecutions } = only(slow, 'AWS::Lambda::Function')
     assert.deepEqual([Timeout, ReservedConcurrentExecutions], [30, 10])
   })

@@ -35,7 +35,7 @@ test('Prometheus alerts when all nodes are killed, but not for a rolling deploy 
   timeout: 1_200_000,
 }, async (t) => {
   const { boot } = await openCluster(t, { otp: OTP })
-  const { url } = await startServe(t, { topologies })
+  const { url } = await startServe(t, { auth: 'local', topologies })
   let started = 0
 
   async function start(topology: string): Promise<Peer> {

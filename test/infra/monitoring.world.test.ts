@@ -37,7 +37,7 @@ test('each panel shows data from real agents or a discovery function, and Promet
   }
   let status = 200
   const { url } = await serveLoopback(t, (_request, response) => void response.writeHead(status).end('[]'))
-  const served = { topologies: { web: { sources: [{ http: { url, node: '{name}' } }] } } }
+  const served = { auth: 'local', topologies: { web: { sources: [{ http: { url, node: '{name}' } }] } } }
   const serving = await cluster.serve(LOOPBACK, served)
   targets.push(new URL(serving.url).host)
 

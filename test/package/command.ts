@@ -152,7 +152,9 @@ export async function lookAt(
 export function withLongTimeout(source: string | object): string | object {
   if (typeof source === 'string') return source
   const [[kind, options]] = Object.entries(source)
-  return knownKeys(sourceSchemas[kind]).includes('timeout') ? { [kind]: { timeout: HANG_MS, ...options } } : source
+  return knownKeys(sourceSchemas[kind]).includes('timeout')
+    ? { [kind]: { timeout: `${HANG_MS}ms`, ...options } }
+    : source
 }
 
 async function lookWith(shell: Shell, config: string): Promise<Readonly<Record<string, string[]>>> {

@@ -55,7 +55,7 @@ export async function openEverySource(
     [{ static: { nodes: ['app@10.0.0.1'] } }, 'app@10.0.0.1'],
     [{ dns: { query: 'web.test.', types: ['A'], basename, server: await serveNames(t, '10.0.0.2') } }, 'app@10.0.0.2'],
     [{ dns: { name: 'doh', query: 'web.test.', types: ['A'], basename, server: upstream.server } }, 'app@10.0.0.3'],
-    [{ ec2: region }, 'app@10.0.0.4'],
+    [{ ec2: { ...region, tags: {} } }, 'app@10.0.0.4'],
     [{ cloudmap: { ...region, namespace: 'prod', service: 'web' } }, 'app@10.0.0.5'],
     [{ function: { url: functionUrl, topology: 'listed' } }, 'app@10.0.0.6'],
     [

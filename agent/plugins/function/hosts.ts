@@ -1,8 +1,7 @@
 // Applies the `hosts` of a discovery function's topology. The function applies them to the plans that it makes, but an
 // agent makes its own. Without this, anyone who may register could have it dial any host.
 //
-// A working cluster may have nodes outside these hosts. Two rules keep it connected: a list that lacks such a node is
-// partial, and so removes nobody, and that node's own agent dials all.
+// A working cluster may have nodes outside these hosts. A list that lacks such a node is partial, and so removes nobody.
 import type { Listing } from '../../../clients/typescript/client.ts'
 import { hostOutside } from '../../../core/model/allowlist.ts'
 import { type Member, memberNamed, type Observation } from '../../../core/model/member.ts'
@@ -17,32 +16,36 @@ export function createHostsFilter(): ApplyHosts {
   let logged: string | undefined
 
   return (observation, listing, context) => {
-    const notice = noticeOf(listing, context)
-    if (notice !== undefined && notice.message !== logged) {
-      context.log.warn({ source: context.source, code: notice.code }, notice.message)
+    const notices = noticesAbout(listing, context)
+    const [first] = notices
+    if (first !== undefined && first.message !== logged) {
+      context.log.warn({ source: context.source, code: first.code }, first.message)
     }
-    logged = notice?.message
-    if (notice === undefined) return observation
-    const dialable = notice.kind === 'partial' ? withoutOutside(observation, listing) : observation
+    logged = first?.message
+    if (first === undefined) return observation
+    const dialable = withoutOutside(observation, listing, first.code === 'outside_hosts' ? context.self : undefined)
     if (dialable.outcome === 'failed') return dialable
-    const remarks = remarksOf([...noticesOf(observation, listing.members.length), notice])
-    if (notice.kind === 'warning') return { ...dialable, ...remarks }
-    return { ...dialable, outcome: 'partial', reason: notice.message, ...remarks }
+    const remarks = remarksOf([...noticesOf(observation, listing.members.length), ...notices])
+    if (notices.every(({ kind }) => kind === 'warning')) return { ...dialable, ...remarks }
+    return { ...dialable, outcome: 'partial', reason: first.message, ...remarks }
   }
 }
 
-function noticeOf({ members, hosts }: Listing, { self, address }: SourceContext): Notice | undefined {
+function noticesAbout({ members, hosts }: Listing, { self, address }: SourceContext): Notice[] {
   const describe = (outside: OutsideNode[]) => `At the discovery function, ${describeOutsideHosts(outside)}`
   const isListed = self !== undefined && memberNamed(members, self) !== undefined
   // Anyone who may register could list this node with another address, so only the one that the agent knows counts.
   const own = isListed ? findOutside([{ node: self, address: address?.() }], hosts) : []
-  if (own.length > 0) return { kind: 'warning', code: 'outside_hosts', message: describe(own) }
-  const others = findOutside(members, hosts)
-  return others.length === 0 ? undefined : { kind: 'partial', code: 'members_skipped', message: describe(others) }
+  const others = findOutside(members, hosts).filter(({ node }) => own.length === 0 || node !== self)
+  const notices: Notice[] = []
+  if (own.length > 0) notices.push({ kind: 'warning', code: 'outside_hosts', message: describe(own) })
+  if (others.length > 0) notices.push({ kind: 'partial', code: 'members_skipped', message: describe(others) })
+  return notices
 }
 
-function withoutOutside(observation: Observation, { hosts }: Listing): Observation {
-  const isInside = (member: Member) => hostOutside(member, hosts) === undefined
+/** `own` stays in the list, because an agent must know that its node is listed. It is never dialled. */
+function withoutOutside(observation: Observation, { hosts }: Listing, own: string | undefined): Observation {
+  const isInside = (member: Member) => member.node === own || hostOutside(member, hosts) === undefined
   const { members = [], updates } = observation
   return {
     ...observation,

@@ -12,17 +12,17 @@ import { TEMPLATES } from '../templates.ts'
 import { WORKER_PACKAGES } from '../worker.ts'
 import { isOlder, versionIn } from './versions.ts'
 
-/** One step for each edit that the project needs. Throws `config` if one of its files cannot be read. */
+/** One step for each edit that can follow the upgrade. Throws `config` if one of its files cannot be read. */
 export function manualEdits({ directory, host }: FunctionProject, isScheduled: boolean): Step[] {
-  const node = nodeEdit(directory)
-  if (host === 'serve') return [node]
-  if (host === 'worker') return [node, packageEdits(directory, WORKER_PACKAGES)]
+  if (host === 'serve') return []
+  if (host === 'worker') return [packageEdits(directory, WORKER_PACKAGES)]
   const stack = isScheduled ? TEMPLATES.scheduledStack : TEMPLATES.functionStack
-  return [node, packageEdits(directory, TEMPLATES.stackPackages), stackEdits(directory, stack)]
+  return [packageEdits(directory, TEMPLATES.stackPackages), stackEdits(directory, stack)]
 }
 
-/** npx and npm start prefer a Node.js that is a dependency of the project, even if it is too old for rollcall. */
-function nodeEdit(directory: string): Step {
+/** The edits without which this version would not start. Throws `config` if package.json cannot be read. */
+export function requiredEdits({ directory }: FunctionProject): string[] {
+  // npx and npm start prefer a Node.js that is a dependency of the project, even if it is too old for rollcall.
   const file = join(directory, 'package.json')
   const version = versionIn(String(fieldsOf(readJsonFile(file)['dependencies'])['node']))
   if (version === undefined || !isOlder(version, '26.0.0')) return []

@@ -7,8 +7,7 @@ import { fieldsOf } from '../../../agent/config/yaml.ts'
 import { RollcallError } from '../../../core/common/error.ts'
 import { yieldToLoop } from '../../../runtime/clock.ts'
 import { VERSION } from '../../../runtime/version.ts'
-import { functionWarnings } from '../../config/function-warnings.ts'
-import { functionPart } from '../../deploy/function-config.ts'
+import { type Findings, listFindings } from '../../config/findings.ts'
 import {
   deployCommand,
   deployedConfigFile,
@@ -16,9 +15,9 @@ import {
   type FunctionHost,
   type FunctionProject,
   projectIn,
-  readCdkContext,
   readJsonFile,
   readTextFile,
+  targetOf,
 } from '../../shared/function-project.ts'
 import { readCommandConfig } from '../../shared/read-config.ts'
 import { shellWord } from '../../shared/shell-word.ts'
@@ -31,7 +30,7 @@ import { openProject } from '../project/project-files.ts'
 import { section } from '../report.ts'
 import { TEMPLATES } from '../templates.ts'
 import { type FileEntry, writeFiles } from '../write-files.ts'
-import { manualEdits } from './manual-edits.ts'
+import { manualEdits, requiredEdits } from './manual-edits.ts'
 import { isOlder, versionIn } from './versions.ts'
 
 interface UpgradeOptions {
@@ -49,9 +48,27 @@ interface InstalledProject extends FunctionProject {
   readonly hasClient: boolean
 }
 
-/** Upgrades the projects of a host, and returns the lines to print. If it throws, no project has changed. */
-export async function upgradeProjects(host: FunctionHost, { flag, pack }: UpgradeOptions): Promise<string[]> {
+/** The result of an upgrade. */
+interface Upgrade {
+  /** False if a project needs an edit first. Then none has changed. */
+  readonly isDone: boolean
+  readonly lines: readonly string[]
+}
+
+/** Upgrades the projects of a host. If it throws, no project has changed. */
+export async function upgradeProjects(host: FunctionHost, { flag, pack }: UpgradeOptions): Promise<Upgrade> {
   const projects = selectProjects(host, flag).map(readProject)
+  const findings = await Promise.all(projects.map(findingsOf))
+  const warnings = section(
+    'Warnings:',
+    findings.flatMap((each) => each.warnings).map(({ message }) => message),
+  )
+  const errors = findings.flatMap((each) => each.errors).map(({ message }) => message)
+  const required = [...errors, ...projects.flatMap(requiredEdits)]
+  if (required.length > 0) {
+    const heading = `Nothing was changed, because rollcall ${VERSION} needs these edits. Make them, and upgrade again:`
+    return { isDone: false, lines: [...section(heading, required), ...warnings] }
+  }
   const { file, bytes } = await pack()
   if (bytes === undefined) {
     const advice = `Run npx --package <tarball> rollcall init ${host} --upgrade instead.`
@@ -61,7 +78,6 @@ export async function upgradeProjects(host: FunctionHost, { flag, pack }: Upgrad
     )
   }
   const edits = projects.map((project) => manualEdits(project, project.isScheduled))
-  const warnings = await Promise.all(projects.map(configWarnings))
   const entries = projects.flatMap((project) => newFiles(project, { file, bytes }))
   // A Ctrl-C that came meanwhile ends the command here, before anything is written.
   await yieldToLoop()
@@ -69,7 +85,7 @@ export async function upgradeProjects(host: FunctionHost, { flag, pack }: Upgrad
     entries,
     projects.flatMap((project) => oldPaths(project, file)),
   )
-  return [
+  const lines = [
     ...projects.map((project) => describeUpgrade(project, file)),
     'The name, the config and the tokens are unchanged.',
     // The project's own command is the version that it already has.
@@ -77,8 +93,9 @@ export async function upgradeProjects(host: FunctionHost, { flag, pack }: Upgrad
     ...numberSteps([...edits.flat(), deployStep(projects), ...projects.map((project) => clientStep(project, file))]),
     '',
     `After npm install, ${join(projects[0]?.directory ?? '', 'node_modules/rollcall/CHANGELOG.md')} says what else has changed.`,
-    ...section('Warnings:', warnings.flat()),
+    ...warnings,
   ]
+  return { isDone: true, lines }
 }
 
 function selectProjects(host: FunctionHost, flag: string | undefined): FunctionProject[] {
@@ -117,7 +134,7 @@ function readProject(project: FunctionProject): InstalledProject {
     const fact = `${path} has rollcall ${own}, which is newer than this ${VERSION}.`
     throw new RollcallError('usage', `${fact} ${newerTarballAdvice(host)}`)
   }
-  const isScheduled = host === 'lambda' && 'subnets' in readCdkContext(directory)
+  const isScheduled = targetOf(project) === 'scheduled'
   return { ...project, dependency, isScheduled, hasClient: clientVersion !== undefined }
 }
 
@@ -181,16 +198,14 @@ function describeUpgrade({ directory, dependency, hasClient }: InstalledProject,
   return `${name} now has ${tarball} instead of ${dependency.replace(/^file:/, '')}${withClient}.`
 }
 
-/** The config is not replaced, so one that cannot be read does not stop the upgrade. A server logs its own warnings. */
-async function configWarnings(project: InstalledProject): Promise<string[]> {
-  if (project.isScheduled || project.host === 'serve') return []
+/** The config is not replaced, so this version must accept it as it is. */
+async function findingsOf(project: FunctionProject): Promise<Findings> {
   try {
     const file = await deployedConfigFile(project)
-    const raw = await readCommandConfig(file)
-    return functionWarnings(functionPart(fieldsOf(raw)), raw, file).map(({ message }) => message)
+    return listFindings(await readCommandConfig(file), { file, host: targetOf(project) })
   } catch (error) {
     if (!(error instanceof RollcallError)) throw error
-    return [error.message]
+    return { errors: [error], warnings: [] }
   }
 }
 

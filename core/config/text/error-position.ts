@@ -45,7 +45,8 @@ function likelyCause(raw: unknown, { path, issue }: OptionErrorFields, env: Conf
   // The variable of a list may have line breaks, and comments in any language.
   if (issue === undefined && NODE_LIST.test(String(path.at(-1)))) return undefined
   return (
-    unfilledIn(first) ??
+    // A check outside the schema has named it already.
+    (issue && unfilledIn(first)) ??
     describePasteError(first, isSecret(path) || isHidden(first, path)) ??
     pasteErrorInVariables(first, env)
   )

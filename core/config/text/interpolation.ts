@@ -11,6 +11,12 @@ export interface ConfigOrigin {
   readonly env: Readonly<Record<string, unknown>>
 }
 
+/** The same, for a check that runs without the host's variables. */
+export interface CheckedOrigin extends ConfigOrigin {
+  /** Returns a value for a variable that is unset and has no default. @default such a variable is an error */
+  readonly standIn?: ((name: string) => string) | undefined
+}
+
 // This also matches without the closing brace. Otherwise a string with many `${` would take quadratic time.
 const REFERENCE = /\$\{([^}]*)\}?/g
 // The default ends at the first brace, so it cannot contain another reference.
@@ -25,7 +31,7 @@ const SHARED_SECRET = /^(cookie|secret)$/
  * Replaces `${NAME}` and `${NAME:-default}` in every string of `value`, but not in keys, and normalizes each string. Throws `config` for an
  * unset variable without a default, and for a secret that becomes empty.
  */
-export function interpolate(value: unknown, origin: ConfigOrigin, path: ConfigPath = []): unknown {
+export function interpolate(value: unknown, origin: CheckedOrigin, path: ConfigPath = []): unknown {
   // A config can contain itself. No setting is nested this deep.
   if (path.length > 32)
     throw configError(origin.file, path.slice(0, 3), 'more than 32 levels of nesting, or a value that contains itself')
@@ -37,24 +43,24 @@ export function interpolate(value: unknown, origin: ConfigOrigin, path: ConfigPa
   )
 }
 
-function interpolateText(text: string, origin: ConfigOrigin, path: ConfigPath): string {
+function interpolateText(text: string, origin: CheckedOrigin, path: ConfigPath): string {
   const own = ownKeys(path)
   const replaced = substitute(text, origin, path)
   const result = isInPlugin(path) || EXACT.test(own.join('.')) ? replaced : normalize(replaced, text, path)
-  if (result === '' && text !== '' && isSecret(own)) throw emptySecret(origin.file, path, text)
+  if (result === '' && text !== '' && isSecret(own)) throw configError(origin.file, path, describeEmptySecret(text))
   return result
 }
 
-/** Creates the error for a secret that is empty once the variables in `written` are replaced. */
-export function emptySecret(file: string, path: ConfigPath, written: string): Error {
+/** Describes a secret that is empty once the variables in `written` are replaced. */
+export function describeEmptySecret(written: string): string {
   // Name only the variable: its default may be a secret, and the text around it may have line breaks.
   const variable = /\$\{\w+/.exec(written)?.[0]
   const subject = variable === undefined ? 'the secret' : `the secret ${variable}}`
-  return configError(file, path, `${subject} is empty. Give it a value.`)
+  return `${subject} is empty. Give it a value.`
 }
 
 /** Replaces the variables in one string, and changes nothing else. Throws as {@link interpolate}. */
-export function substitute(text: string, { file, env }: ConfigOrigin, path: ConfigPath): string {
+export function substitute(text: string, { file, env, standIn }: CheckedOrigin, path: ConfigPath): string {
   return text.replaceAll(REFERENCE, (reference: string, inside: string) => {
     if (!reference.endsWith('}')) return reference
     const [, name, fallback] = NAMED.exec(inside) ?? []
@@ -69,6 +75,7 @@ export function substitute(text: string, { file, env }: ConfigOrigin, path: Conf
       return SHARED_SECRET.test(ownKeys(path).at(-1) as string) ? found : found.replace(/\r?\n$/, '')
     }
     if (fallback !== undefined) return fallback
+    if (standIn !== undefined) return standIn(name)
     throw configError(file, path, `the environment variable ${name} is not set`)
   })
 }

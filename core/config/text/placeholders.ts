@@ -1,6 +1,8 @@
 // `$NAME` as the whole string, or as a whole component of a URL. Elsewhere a `$` may belong to a password.
-const VARIABLE = /(^|[/@.])\$[A-Za-z_]\w*($|[/:.])/
-const CREDENTIAL = /[/:]\$[A-Z_][A-Z\d_]*[:@]/
+// In a path, only an upper-case name counts, because OData has `/$count`.
+const VARIABLE = /((^|\/\/|[@.])\$[A-Za-z_]\w*|\/\$[A-Z_][A-Z\d_]*)($|[/:.])/
+// As in `postgres://app:$PASSWORD@db` and `Bearer $TOKEN`.
+const CREDENTIAL = /[/:]\$[A-Z_][A-Z\d_]*[:@]|^[\w-]+[ =]\$[A-Z_][A-Z\d_]*$/
 const TEMPLATE = /\{\{[^{}]*\}\}|<%[^%]*%>/
 // Only a whole value counts, so that a secret may still contain any characters.
 const PLACEHOLDER = /^<fill in: [ -;=?-~]+>$/

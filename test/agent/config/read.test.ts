@@ -276,7 +276,7 @@ describe('the JSON Schema of the config', () => {
     assert.equal(schema.$schema, 'https://json-schema.org/draft/2020-12/schema')
     assert.deepEqual(schema.required, ['topologies'])
     assert.equal(schema.additionalProperties, false)
-    const keys = ['$schema', 'node', 'distribution', 'topologies', 'agent', 'auth', 'cors', 'log']
+    const keys = ['$schema', 'node', 'distribution', 'topologies', 'agent', 'auth', 'allowPlainHttp', 'cors', 'log']
     assert.deepEqual(Object.keys(schema.properties), keys)
   })
 

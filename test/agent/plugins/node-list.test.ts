@@ -102,12 +102,9 @@ test('an unclear line makes the response partial, is named, and adds no node by 
   assert.deepEqual(printed(`[:"${A}", nil]`), ['partial', A])
 })
 
-test('a name with markup in a YAML list is kept with a warning, but in a variable it is an error', () => {
+test('a name with markup is an error, in a YAML list and in a variable', () => {
   for (const odd of [`#${OLD}`, `//${OLD}`, `*${OLD}`, `NODES=${OLD}`]) {
-    const { options, warnings } = loadNodes([A, odd, B])
-    assert.deepEqual(options?.nodes, [A, odd, B])
-    assert.equal(warnings[0]?.code, 'bad_node_name')
-    assert.match(warnings[0].message, /nodes: entry 2/)
+    assert.throws(() => loadNodes([A, odd, B]), { code: 'config', message: /nodes: entry 2/ })
     assert.throws(() => loadNodes('${LIST}', `${A},${odd},${B}`), { code: 'config', message: /entry 2 of LIST/ })
   }
 })

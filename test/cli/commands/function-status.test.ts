@@ -120,7 +120,10 @@ describe("beside a function's config", () => {
   async function write(t: TestContext, ...sources: object[]): Promise<{ config: string }> {
     for (const name of ['ROLLCALL_NODE', 'RELEASE_NODE', 'ROLLCALL_URL']) setVariable(t, name, '')
     return {
-      config: join(await directoryWith(t, { 'rollcall.yaml': { topologies: { web: { sources } } } }), 'rollcall.yaml'),
+      config: join(
+        await directoryWith(t, { 'rollcall.yaml': { auth: 'none', topologies: { web: { sources } } } }),
+        'rollcall.yaml',
+      ),
     }
   }
 

@@ -180,14 +180,18 @@ describe('a round whose sources list nobody', () => {
 
 test('a round logs an error if its lease ends before the next one, whether or not it asks for a ttl', async (t) => {
   const topologies = {
-    short: { sources: [{ registry: { store: 'memory' } }] },
-    long: { sources: [{ registry: { store: 'memory', ttl: '150s' } }] },
+    short: { hosts: 'any', sources: [{ registry: { store: 'memory' } }] },
+    long: { hosts: 'any', sources: [{ registry: { store: 'memory', ttl: '150s' } }] },
   }
   const origin = { file: 'test', env: {} }
-  const { url, close } = await serve({ config: parseConfig({ topologies }, origin), log: createMemoryLog(), port: 0 })
+  const { url, close } = await serve({
+    config: parseConfig({ auth: 'local', topologies }, origin),
+    log: createMemoryLog(),
+    port: 0,
+  })
   t.after(close)
   for (const register of [true, { ttl: '3m' }]) {
-    const own = { interval: '1m', sources: [{ function: { url, register, timeout: HANG_MS } }] }
+    const own = { interval: '1m', sources: [{ function: { url, register, timeout: `${HANG_MS}ms` } }] }
     const config = parseConfig({ node: 'a@h', topologies: { short: own, long: own } }, origin)
     const log = createMemoryLog()
     await runRound(config, { log, distribution: createFakeMesh('a@h'), timeoutMs: HANG_MS })

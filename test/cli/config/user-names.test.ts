@@ -41,12 +41,9 @@ describe('the name of a topology', () => {
     assert.throws(() => parseConfig({ topologies: { cookie: 'zebra' } }, origin), /not shown here$/)
   })
 
-  it('gets a warning if it is __proto__', () => {
+  it('is refused if it is __proto__', () => {
     const raw: unknown = JSON.parse('{"topologies": {"__proto__": {"sources": []}, "web": {"sources": []}}}')
-    assert.deepEqual(
-      parseConfig(raw, origin).warnings?.map(({ code }) => code),
-      ['reserved_name'],
-    )
+    assert.throws(() => parseConfig(raw, origin), /__proto__: JavaScript reserves this name/)
   })
 })
 

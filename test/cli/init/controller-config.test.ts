@@ -32,9 +32,11 @@ function startServer(text: string) {
 
 describe("with a controller's config", () => {
   it('serve says in one line what to add, and then starts', async () => {
-    await assert.rejects(startServer(CONFIG), { code: 'config', message: /^.*source dns.*basename: app.*$/ })
+    await assert.rejects(startServer(WITH_BASENAME), { code: 'auth_not_configured', message: /^.*auth: local.*$/ })
+    const message = /^.*source dns.*basename: app.*$/
+    await assert.rejects(startServer(`${CONFIG}auth: local`), { code: 'config', message })
     // No request arrives, so the function makes no lookup.
-    await (await startServer(WITH_BASENAME)).close()
+    await (await startServer(WITH_BOTH)).close()
   })
 
   it('init worker says in one line all that is missing, and then writes the Worker', () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { parse } from 'yaml'
 import { generateFunctionFiles } from '../../../cli/init/function.ts'
-import { PRIVATE_HOSTS } from '../../../core/config/registry-warnings.ts'
+import { PRIVATE_HOSTS } from '../../../core/model/allowlist.ts'
 import { blocks, localRegistry, readDocument } from '../../support/documents.ts'
 import { linesBelow } from '../../support/printed-steps.ts'
 import { directoryWith } from '../set-up.ts'
@@ -72,7 +72,7 @@ describe('init with --source', () => {
   it('uses --app as the basename only of a source that needs one and has none', async (t) => {
     const texts = [
       DNS,
-      'ec2: { basename: own }',
+      'ec2: { tags: {}, basename: own }',
       'static: { nodes: [a@h] }',
       'http: { url: "https://h.test", node: "{name}" }',
     ]
@@ -103,9 +103,9 @@ describe('init with --source', () => {
     }
   })
 
-  it('warns about a shell variable that the quotes kept from being expanded', async (t) => {
-    const { output } = await init(t, MIX, { sources: ['ec2: { tags: { app: $APP } }'] })
-    assert.match(output, /tags\.app: .*used literally/)
+  it('refuses a shell variable that the quotes kept from being expanded', async (t) => {
+    const written = init(t, MIX, { sources: ['ec2: { tags: { app: $APP } }'] })
+    await assert.rejects(written, { code: 'config', message: /tags\.app: .*without braces/ })
   })
 })
 
@@ -163,7 +163,9 @@ describe('init without --source', () => {
 
   it('keeps the tokens of a config, and warns once if none may register', async (t) => {
     const auth = [{ name: 'nodes', sha256: 'a1'.repeat(32) }]
-    const project = { 'rollcall.yaml': `${REGISTRY['rollcall.yaml']}auth: ${JSON.stringify(auth)}` }
+    const project = {
+      'rollcall.yaml': REGISTRY['rollcall.yaml'].replace(/^auth: local/m, `auth: ${JSON.stringify(auth)}`),
+    }
     for (const host of ['lambda', 'worker']) {
       const { config, output } = await init(t, project, { host })
       assert.deepEqual(config.auth, auth)
@@ -211,7 +213,9 @@ describe('init serve', () => {
   })
 
   it('stays on the loopback interface if callers need no token', async (t) => {
-    const { files } = await serve(t, { 'rollcall.yaml': `${REGISTRY['rollcall.yaml']}auth: none` })
+    const { files } = await serve(t, {
+      'rollcall.yaml': REGISTRY['rollcall.yaml'].replace(/^auth: local/m, 'auth: none'),
+    })
     assert.doesNotMatch(JSON.parse(files['rollcall-serve/package.json']).scripts.start, /--host/)
   })
 

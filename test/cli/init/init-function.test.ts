@@ -95,17 +95,47 @@ for (const [host, filesOf] of Object.entries({ worker: workerFiles, lambda: lamb
   })
 }
 
-it('the Lambda stack still deploys a literal secret, and warns about it', () => {
-  const { raw } = given('http: { url: "https://h.test", node: "{name}", headers: { X-Api-Key: hunter2 } }')
-  const { warnings = [] } = readDeployment(JSON.stringify(raw), origin)
-  assert.match(warnings.join(), /headers\.X-Api-Key: .*plain text/)
-  assert.doesNotMatch(warnings.join(), /hunter2/)
+describe('both deployment checks', () => {
+  function checksOf(http: object, auth: unknown = 'none') {
+    const source = { http: { url: 'https://h.test', node: '{name}', ...http } }
+    const text = JSON.stringify({ auth, topologies: { web: { sources: [source] } } })
+
+    function onWorker() {
+      const warnings = []
+      checkWorker({ vars: { ROLLCALL_CONFIG: text } }, origin, (message) => warnings.push(message))
+      return warnings
+    }
+
+    return [onWorker, () => readDeployment(text, origin).warnings]
+  }
+
+  it('refuse a literal secret without showing it', () => {
+    for (const http of [
+      { headers: { 'X-Api-Key': 'hunter2' } },
+      { headers: { 'X-Auth-Key': 'hunter2-hunter2' } },
+      { headers: { Authorization: 'Bearer ${UNSET:-hunter2}' } },
+      { query: { token: 'hunter2' } },
+    ]) {
+      const message = /^(?!.*hunter2).*plain text.*\$\{NAME\}/
+      for (const check of checksOf(http)) assert.throws(check, { code: 'config', message })
+    }
+  })
+
+  it('only warn about a header whose name does not tell', () => {
+    for (const check of checksOf({ headers: { 'X-Tenant': 'production' } }))
+      assert.match(check().join(), /may be a secret/)
+  })
+
+  it('refuse auth: local', () => {
+    for (const check of checksOf({}, 'local'))
+      assert.throws(check, { code: 'config', message: /only with rollcall serve/ })
+  })
 })
 
 it('both deployment checks warn about a registry that no token may register with, or that has no hosts', () => {
   for (const [verbs, hosts, expected] of [
     [['read'], ['10.0.0.0/8'], /^.*no token may register.*\n.*no token may register.*$/],
-    [['register'], undefined, /^.*without hosts.*"10\.0\.0\.0\/8".*\n.*without hosts.*$/],
+    [['register'], undefined, /^.*without hosts.*private address.*\n.*without hosts.*$/],
     [['register'], ['10.0.0.0/8'], /^$/],
   ]) {
     const auth = [{ name: 'nodes', sha256: 'a1'.repeat(32), verbs }]

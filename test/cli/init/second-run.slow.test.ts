@@ -8,7 +8,7 @@ import { generateFunctionFiles } from '../../../cli/init/function.ts'
 import { upgradeProjects } from '../../../cli/init/upgrade/upgrade.ts'
 import { isOlder, versionIn } from '../../../cli/init/upgrade/versions.ts'
 import { writeFiles } from '../../../cli/init/write-files.ts'
-import { PRIVATE_HOSTS } from '../../../core/config/registry-warnings.ts'
+import { PRIVATE_HOSTS } from '../../../core/model/allowlist.ts'
 import { VERSION } from '../../../runtime/version.ts'
 import { runCli } from '../../support/cli-process.ts'
 import { setVariable } from '../../support/environment.ts'
@@ -44,7 +44,7 @@ async function init(host, options = {}): Promise<string> {
 }
 
 async function upgrade(host, options = {}): Promise<string> {
-  return (await upgradeProjects(host, { pack: async () => NEW, ...options })).join('\n')
+  return (await upgradeProjects(host, { pack: async () => NEW, ...options })).lines.join('\n')
 }
 
 const NAMED_IN = { worker: 'wrangler.toml', lambda: 'cdk.json', serve: 'package.json' }
@@ -57,9 +57,38 @@ for (const [host, namedIn] of Object.entries(NAMED_IN)) {
       await enterApp(t)
       await init(host)
       edit(`${main}/package.json`, '"dependencies": {', '"dependencies": { "node": "24.21.0",')
-      assert.match(await upgrade(host), /1\. In \S+package\.json, remove the dependency "node"/)
+      assert.match(await upgrade(host), /^Nothing was changed.*\n  In \S+package\.json, remove the dependency "node"/)
       edit(`${main}/package.json`, '24.21.0', '26.0.0')
       assert.doesNotMatch(await upgrade(host), /"node"/)
+    })
+
+    it('names all edits that the config needs, and changes nothing until they are made', async (t) => {
+      await enterApp(t)
+      await init(host)
+      const [file, manifest] = [`${main}/rollcall.yaml`, `${main}/package.json`]
+      const [before, { auth, topologies }] = [readFileSync(manifest, 'utf8'), configIn(main)]
+      const [registry] = topologies.web.sources
+      const http = { url: 'https://api.test', node: '{name}', headers: { Authorization: 'Bearer hunter2' } }
+      writeFileSync(
+        file,
+        JSON.stringify({ topologies: { web: { sources: [registry, { http }], policy: { grace: 300 } } } }),
+      )
+      const { isDone, lines } = await upgradeProjects(host, { pack: assert.fail })
+      const named = [/300 has no unit/, /needs auth/, /without hosts/, /plain text/].map((each) =>
+        each.test(lines.join()),
+      )
+      assert.deepEqual([isDone, named], [false, [true, true, true, host !== 'serve']])
+      assert.equal(readFileSync(manifest, 'utf8'), before)
+
+      writeFileSync(file, JSON.stringify({ auth, topologies: { web: { sources: [registry] } } }))
+      assert.match(await upgrade(host), /now has .*Warnings:\n.*topologies\.web: without hosts/s)
+    })
+
+    it('replaces auth: local with tokens', async (t) => {
+      await enterApp(t)
+      writeFileSync('rollcall.yaml', 'auth: local\ntopologies: { web: { sources: [{ registry: {} }] } }')
+      assert.match(await init(host), /ROLLCALL_TOKEN=.*topologies\.web: without hosts/s)
+      assert.equal(configIn(main).auth.length, 2)
     })
 
     it('refuses, and advises --upgrade', async (t) => {

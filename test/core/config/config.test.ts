@@ -86,10 +86,9 @@ describe('a config', () => {
     }
   })
 
-  it('takes a plain number for ms, from the smallest value of the option on', () => {
-    const { web } = parse(topology({ interval: 100, policy: { drain: 0, halfLife: 1_000 } })).topologies
-    assert.deepEqual([web?.intervalMs, web?.policy.drain, web?.policy.halfLife], [100, 0, 1_000])
-    assert.match(errorOf(topology({ interval: 99 })), /interval: 99 has no unit: 99s or 99ms\?$/)
+  it('takes no plain number as a duration, except 0', () => {
+    assert.equal(parse(topology({ policy: { drain: 0 } })).topologies['web']?.policy.drain, 0)
+    assert.match(errorOf(topology({ interval: 100 })), /interval: 100 has no unit: 100s or 100ms\?$/)
     assert.match(errorOf(topology({ policy: { halfLife: 60 } })), /halfLife: 60 has no unit: 60s or 60ms\?$/)
   })
 
@@ -184,7 +183,7 @@ it('a port in quotes is accepted in every option', () => {
   const port = '4370'
   const raw = {
     ...sources(
-      { gossip: { port } },
+      { gossip: { secret: 's', port } },
       { epmd: { port } },
       { static: { nodes: [{ node: 'a@h', address: { host: 'h', port } }] } },
     ),
@@ -197,7 +196,10 @@ it('a port in quotes is accepted in every option', () => {
   })
   assert.deepEqual(ports, [4370, 4370, 4370, 4370, 4370])
   for (const wrong of ['70000', '4370x', '']) {
-    assert.match(errorOf(sources({ gossip: { port: wrong } })), /gossip\.port: expected (at most 65535|a number)/)
+    assert.match(
+      errorOf(sources({ gossip: { secret: 's', port: wrong } })),
+      /gossip\.port: expected (at most 65535|a number)/,
+    )
   }
 })
 
@@ -206,7 +208,7 @@ describe('an address in a config', () => {
     ['of a function', (url) => ({ function: { url } })],
     ['of Consul', (url) => ({ consul: { url, service: 'web' } })],
     ['of Rancher', (url) => ({ rancher: { url } })],
-    ['of AWS', (endpoint) => ({ ec2: { endpoint } })],
+    ['of AWS', (endpoint) => ({ ec2: { tags: {}, endpoint } })],
     ['of a Kubernetes API server', (server) => ({ kubernetes: { server, service: 'web' } })],
   ]
   for (const [whose, source] of options) {
@@ -298,7 +300,11 @@ describe('a config error names the file, the path and the problem', () => {
     ['an odd degree', topology({ mesh: { degree: 5 } }), 'topologies.web.mesh.degree: expected an even number, got 5'],
     ['an interval without a unit', topology({ interval: 5 }), 'topologies.web.interval: 5 has no unit: 5s or 5ms?'],
     ['a string without a unit', topology({ interval: '5' }), 'topologies.web.interval: 5 has no unit: 5s or 5ms?'],
-    ['an interval of 0', topology({ interval: 0 }), 'topologies.web.interval: 0 has no unit: 0s or 0ms?'],
+    [
+      'an interval of 0',
+      topology({ interval: 0 }),
+      'topologies.web.interval: expected at least 100ms, or never, got 0',
+    ],
     [
       'an interval of 0s',
       topology({ interval: '0s' }),
@@ -443,7 +449,7 @@ describe('a config error names the file, the path and the problem', () => {
       { ...web, auth: [{ name: 'ci', sha256: 'f' }] },
       'auth[0].sha256: expected the 64 hexadecimal digits that rollcall token prints, got "f"',
     ],
-    ['auth by another word', { ...web, auth: 'off' }, 'auth: expected none or a list, got "off"'],
+    ['auth by another word', { ...web, auth: 'off' }, 'auth: expected none, local or a list, got "off"'],
     [
       'a level',
       { ...web, log: { level: 'loud' } },
@@ -487,7 +493,7 @@ describe('the part of a config that a function uses', () => {
   })
 
   it('has a message for every error, with the known keys for an unknown one', () => {
-    const known = 'known: topologies, auth, cors, log, node, distribution, agent'
+    const known = 'known: topologies, auth, allowPlainHttp, cors, log, node, distribution, agent'
     const near = 'topologys: unknown key topologys, did you mean topologies?'
     assert.equal(sentenceOf({ ...topology({}), topologys: {} }), near)
     assert.equal(sentenceOf({ ...topology({}), zebra: {} }), `zebra: unknown key zebra; ${known}`)
@@ -706,7 +712,7 @@ describe('any value in a config', () => {
           assert.ok(error instanceof RollcallError, String(error))
           assert.match(
             error.message,
-            /^rollcall\.yaml: .*(expected .+, got |unknown (key|source) |has no unit|variable|no cookie).*$/,
+            /^rollcall\.yaml: .*(expected .+, got |unknown (key|source) |has no unit|variable|punctuation|no cookie).*$/,
           )
           assert.doesNotMatch(error.message, /something else|\[object|Invalid/)
         }

@@ -30,7 +30,7 @@ describe('the input of plan', () => {
     ['web.mesh.degre', 'degree', withTopology({ mesh: { degre: 4 } })],
     ['web.mesh.degree', 'to', withTopology({ mesh: { to: ['app@*'], degree: 4 } })],
     ['observations[0].ttl', 'holdsMs', withLookup({ ttl: 60_000 })],
-  ]) {
+  ] as const) {
     it(`is refused with the unknown key ${key}`, () => assertRefused([`${key} `, advice], given))
   }
 
@@ -73,7 +73,7 @@ describe('the input of plan', () => {
     ['observations[0].at', 'a Date', 'Date.now()', withLookup({ at: new Date(0) })],
     ['observations[0].members', 'a Set', 'up(', withLookup({ members: new Set(lookup.members) })],
     ['observations[0].error', 'nothing', 'code', withLookup({ outcome: 'failed' })],
-  ]) {
+  ] as const) {
     it(`is refused with ${value} as ${argument}`, () => assertRefused([`${argument} `, value, advice], given, state))
   }
 

@@ -21,7 +21,7 @@ const bearer = (token: string) => ({ headers: { authorization: `Bearer ${token}`
 function start(settings = {}, options: Partial<AppOptions> = {}) {
   const [clock, log, scripted] = [createClock(), createMemoryLog(), createScripted(complete('first@h'))]
   const topologies = {
-    web: { sources: [{ static: { nodes: [] } }, { registry: { ttl: '30s' } }] },
+    web: { hosts: 'any', sources: [{ static: { nodes: [] } }, { registry: { store: 'memory', ttl: '30s' } }] },
     jobs: { sources: [] },
   }
   const app = buildApp({

@@ -185,7 +185,7 @@ describe('a long poll', () => {
 
 describe('a server with open long polls', () => {
   const config = parseConfig(
-    { topologies: { web: { sources: [{ registry: { store: 'memory' } }] } } },
+    { auth: 'local', topologies: { web: { sources: [{ registry: { store: 'memory' } }] } } },
     { file: 'test', env: {} },
   )
 

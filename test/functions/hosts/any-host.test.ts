@@ -149,12 +149,16 @@ describe('the token', () => {
   })
 })
 
-describe('a registry in memory', () => {
-  const warningsOf = (registry) => appOf({ registry }).log.lines.filter(({ level }) => level === 'warn')
+describe('createApp', () => {
+  it('refuses a registry without a store, of which each instance would have its own', () => {
+    for (const registry of [{}, { file: 'leases.db' }]) {
+      const config = parseConfig({ auth: 'none', topologies: { web: { sources: [{ registry }] } } })
+      const message = /has no store.*store: memory \(one instance only\).*store: postgres/
+      assert.throws(() => createApp({ ...config, log: createMemoryLog() }), { code: 'config', message })
+    }
+  })
 
-  it('is a warning if the config did not ask for it', () => {
-    for (const registry of [{}, { file: 'leases.db' }])
-      assert.match(JSON.stringify(warningsOf(registry)), /store_in_memory/)
-    assert.deepEqual(warningsOf({ store: 'memory' }), [])
+  it('refuses auth: local, because it does not know where its callers are', () => {
+    assert.throws(() => appOf({ auth: 'local' }), { code: 'config', message: /only with rollcall serve/ })
   })
 })

@@ -66,7 +66,7 @@ describe('a host', { timeout: 600_000 }, () => {
   })
 
   it('refuses sources without a basename at its start, because a function has no node name', () => {
-    for (const source of [{ ec2: {} }, { cloudmap: { namespace: 'prod', service: 'web' } }]) {
+    for (const source of [{ ec2: { tags: {} } }, { cloudmap: { namespace: 'prod', service: 'web' } }]) {
       assert.throws(() => cacheOf([source]), { code: 'config', message: /basename is required/ })
     }
   })
@@ -138,13 +138,13 @@ describe('a host', { timeout: 600_000 }, () => {
     }
   })
 
-  it('logs a duration without a unit when it starts', async (t) => {
+  it('refuses a duration without a unit, and logs that when it starts', async (t) => {
     const lines: string[] = []
     for (const method of ['log', 'warn', 'error'] as const)
       t.mock.method(console, method, (line: unknown) => lines.push(JSON.stringify(line)))
     const topologies = { web: { sources: [], policy: { grace: 300 } } }
     await createHandler({ ROLLCALL_CONFIG: JSON.stringify({ topologies, auth: 'none' }) })
-    assert.equal(lines.filter((line) => line.includes('duration_without_unit')).length, 1)
+    assert.equal(lines.filter((line) => /"error.*300 has no unit/.test(line)).length, 1)
   })
 
   it('without files refuses caFile at its start', () => {
@@ -204,7 +204,7 @@ describe('a host', { timeout: 600_000 }, () => {
     const asks = `const { portableSources } = await import('./sources/portable.ts')
       const source = await portableSources.ec2()
       if (loaded.length > 0) throw new Error('too early')
-      const options = source.options.parse({ region: 'eu-west-1', basename: 'app', endpoint: 'http://127.0.0.1:9' })
+      const options = source.options.parse({ region: 'eu-west-1', tags: {}, basename: 'app', endpoint: 'http://127.0.0.1:9' })
       await source.look(options, { source: 'ec2', signal: AbortSignal.timeout(20_000), now: () => 1, log: console, fetch }).catch(() => {})`
     const loaded = await loadedWith(asks)
     assert.ok(loaded.some((url) => url.includes('@aws-sdk/client-ec2')))

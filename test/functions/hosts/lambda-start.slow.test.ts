@@ -15,7 +15,7 @@ async function start(t, options) {
   const logged = []
   for (const level of ['warn', 'error']) t.mock.method(console, level, (line) => logged.push(line))
   const registry = { store: 'dynamodb', table: 't', region: 'eu-west-1', ...options }
-  const topologies = { web: { interval: '1h', sources: [{ registry }] } }
+  const topologies = { web: { interval: '1h', hosts: 'any', sources: [{ registry }] } }
   const config = { topologies, auth: 'none', log: { level: 'warn' } }
   const handler = await createHandler({ ROLLCALL_CONFIG: JSON.stringify(config) })
   const requestContext = { domainName: 'a.test', http: { method: 'GET' } }

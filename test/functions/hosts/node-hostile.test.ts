@@ -6,7 +6,7 @@ import { parseConfig } from '../../../core/config/config.ts'
 import { serve } from '../../../functions/node.ts'
 
 const config = parseConfig(
-  { topologies: { web: { sources: [{ static: { nodes: ['app@10.0.0.1'] } }] } } },
+  { auth: 'local', topologies: { web: { sources: [{ static: { nodes: ['app@10.0.0.1'] } }] } } },
   { file: 'test', env: {} },
 )
 

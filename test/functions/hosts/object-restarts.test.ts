@@ -4,7 +4,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { RegistryObject } from '../../../functions/hosts/durable-object.ts'
 import { createStorage } from './object-storage.ts'
 
-const [A, B] = ['a@h', 'b@h']
+const [A, B] = ['a@10.0.0.1', 'b@10.0.0.2']
 const REGISTRY = { registry: { store: 'durable-object' } }
 const HTTP = { http: { url: 'https://list.test/', node: '{node}' } }
 
@@ -147,7 +147,7 @@ describe('a Durable Object that restarts for each request', () => {
       await alarm()
     }
     assert.equal(storage.alarm, null)
-    assert.equal(count(String.raw`\"topology\":\"web\",\"node\":\"a@h\",\"type\":\"node_expired`), 1)
+    assert.equal(count(String.raw`\"topology\":\"web\",\"node\":\"a@10.0.0.1\",\"type\":\"node_expired`), 1)
   })
 
   it('logs an expiry that is long past when the next request comes', async (t) => {

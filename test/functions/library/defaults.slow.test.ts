@@ -38,7 +38,7 @@ describe('createApp with only a config', () => {
 
   it('trusts the CA in the caFile of a source', { skip: withoutTls }, async (t) => {
     const { url } = await serveTls(t, 'good', (_request, response) => response.end('[{"name":"app@10.0.0.1"}]'))
-    const http = { url, caFile: certificateFiles().ca, node: '{name}', timeout: HANG_MS }
+    const http = { url, caFile: certificateFiles().ca, node: '{name}', timeout: `${HANG_MS}ms` }
     const config = parseConfig({ topologies: { web: { sources: [{ http }] } }, auth: 'none', log: { level: 'silent' } })
     const { members } = await (
       await withRequest(createApp({ ...config, freshWaitMs: HANG_MS })).request(MEMBERS)

@@ -3,8 +3,8 @@ import { describe, it } from 'node:test'
 import { runRound } from '../../../agent/once.ts'
 import { createFunctionSource } from '../../../agent/plugins/function/source.ts'
 import { parseConfig } from '../../../core/config/config.ts'
-import { hostOutside } from '../../../core/model/allowlist.ts'
-import { PRIVATE_HOSTS } from '../../../core/config/registry-warnings.ts'
+import { hostOutside, PRIVATE_HOSTS } from '../../../core/model/allowlist.ts'
+import { portableSources } from '../../../sources/portable.ts'
 import { createFakeMesh } from '../../support/fakes.ts'
 import { createMemoryLog, topologiesOf } from '../../support/scripted.ts'
 import { MEMBERS, setUp } from './registry-app.ts'
@@ -12,8 +12,10 @@ import { MEMBERS, setUp } from './registry-app.ts'
 const [A, B, PUBLIC] = ['a@10.0.0.1', 'b@fd00::2', 'c@203.0.113.9']
 const PUBLIC_ADDRESS = { address: { host: '203.0.113.9', port: 9100 } }
 
-function openFunction(web = { hosts: PRIVATE_HOSTS }) {
-  const { app, put, clock } = setUp({ topologies: topologiesOf({ web: { sources: [{ registry: {} }], ...web } }) })
+/** By default its config has no `hosts`. */
+function openFunction(web = {}, others = {}) {
+  const topologies = topologiesOf({ web: { sources: [{ registry: {} }], hosts: undefined, ...web } })
+  const { app, put, clock } = setUp({ topologies, loaders: portableSources, ...others })
 
   async function register(node, more = {}) {
     assert.equal((await put(encodeURIComponent(node), { id: '1', ...more })).status, 200)
@@ -84,19 +86,19 @@ describe('a node that registers outside the private ranges', () => {
 
   it('is told so, and is not formed alone, also with minPeers 0', async () => {
     for (const policy of [{}, { minPeers: 0 }]) {
-      const { register, plan } = openFunction({ hosts: PRIVATE_HOSTS, policy })
+      const { register, plan } = openFunction({ policy })
       await register(PUBLIC)
       assert.match(await plan(PUBLIC), /^formed no\n.*^outside 203\.0\.113\.9\n.*^policy 1 yes$/ms)
       assert.match(await plan(A), /^formed yes\n(?!.*^outside)/ms)
     }
   })
 
-  it('still dials the others, and so does its agent', async () => {
+  it('still dials the allowed nodes, and its agent dials only those', async () => {
     const { register, plan, look } = openFunction()
     await Promise.all([register(A), register(PUBLIC), register('d@203.0.113.10')])
     assert.match(await plan(PUBLIC), /^connect a@10\.0\.0\.1 /m)
-    const { members, notices } = await look(PUBLIC)
-    assert.equal(members.length, 3)
+    const { members, notices, outcome } = await look(PUBLIC)
+    assert.deepEqual([outcome, ...members.map(({ node }) => node)], ['partial', A, PUBLIC])
     assert.match(notices.find(({ code }) => code === 'outside_hosts').message, /your subnet's range under hosts\D*$/)
   })
 
@@ -145,7 +147,7 @@ describe('a node that registers outside the private ranges', () => {
   })
 
   it('changes the revision of the members when hosts comes to allow it', async () => {
-    const documents = [PRIVATE_HOSTS, [...PRIVATE_HOSTS, '203.0.113.9'], undefined].map(async (hosts) => {
+    const documents = [PRIVATE_HOSTS, [...PRIVATE_HOSTS, '203.0.113.9'], 'any'].map(async (hosts) => {
       const { app, register } = openFunction({ hosts })
       await register(PUBLIC)
       const { revision, hosts: served } = await (await app.request(MEMBERS)).json()
@@ -156,6 +158,63 @@ describe('a node that registers outside the private ranges', () => {
     assert.notEqual(outside.revision, allowed.revision)
     assert.deepEqual(allowed, unlimited)
   })
+})
+
+describe('a registry without hosts, beside another source', () => {
+  const [LISTED, NAMED] = ['d@198.51.100.7', 'e@web-1.example.com']
+  const beside = (...nodes) => ({ sources: [{ registry: {} }, { static: { nodes } }] })
+  const dialled = async (planned) => JSON.parse(await planned).connect.map(({ node }) => node)
+
+  it('limits only the nodes that the registry alone lists, in plans, for agents and in the health', async () => {
+    const { register, plan, look, healthWith } = openFunction(beside(LISTED, NAMED))
+    await Promise.all([register(A), register(B), register(PUBLIC), register(LISTED)])
+    assert.deepEqual((await dialled(plan(A, 'application/json'))).sort(), [B, LISTED, NAMED])
+    assert.match(await plan(A), /^skipped 1$/m)
+    assert.match(await plan(PUBLIC), /^outside /m)
+    assert.doesNotMatch(await plan(NAMED), /^outside/m)
+    assert.deepEqual(
+      (await look(A)).members.map(({ node }) => node),
+      [A, B, LISTED, NAMED],
+    )
+    const { reasons } = await healthWith({ [PUBLIC]: [0, 0] })
+    assert.deepEqual(reasons.find(({ code }) => code === 'outside_hosts').nodes, [PUBLIC])
+  })
+
+  it('does not let a registration give a listed node a public address', async () => {
+    const { register, plan, look } = openFunction(beside(LISTED))
+    await register(LISTED, PUBLIC_ADDRESS)
+    assert.doesNotMatch(
+      await plan(A, 'application/json')
+        .then(JSON.parse)
+        .then(({ connect }) => JSON.stringify(connect)),
+      /203/,
+    )
+    assert.doesNotMatch(JSON.stringify((await look(A)).members), /203/)
+  })
+
+  it('keeps dialling a node of the other source from a state, at an instance that cannot query it', async () => {
+    const post = async ({ app }, state) => {
+      const body = JSON.stringify({ self: A, connected: [LISTED], state })
+      return await (await app.request('/v1/topologies/web/plan', { method: 'POST', body })).json()
+    }
+    const { state } = await post(openFunction(beside(LISTED)))
+    const failing = { static: async () => ({ look: () => Promise.reject(new Error('down')) }) }
+    const { app } = openFunction(beside(LISTED), { loaders: failing })
+    const body = JSON.stringify({ self: A, connected: [], state })
+    const { connect, hold } = await (await app.request('/v1/topologies/web/plan', { method: 'POST', body })).json()
+    assert.deepEqual(
+      [...connect, ...hold].map(({ node }) => node),
+      [LISTED],
+    )
+  })
+})
+
+it("an agent applies the function's hosts to a topology without a registry", async () => {
+  const { look } = openFunction({ sources: [{ static: { nodes: [A, B, PUBLIC] } }], hosts: PRIVATE_HOSTS })
+  assert.deepEqual(
+    (await look(A)).members.map(({ node }) => node),
+    [A, B],
+  )
 })
 
 describe('the health names a node outside hosts, with the line to add', () => {

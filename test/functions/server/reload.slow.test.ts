@@ -18,7 +18,7 @@ const REGISTRY = { registry: { store: 'memory', ttl: '1h' } }
 const listing = (...nodes: string[]) => ({ static: { nodes } })
 
 function configOf(sources: object[], web: object = {}) {
-  return parseConfig({ topologies: { web: { interval: '1h', sources, ...web } } })
+  return parseConfig({ auth: 'local', topologies: { web: { interval: '1h', hosts: 'any', sources, ...web } } })
 }
 
 async function start(t: TestContext, ...given: Parameters<typeof configOf>) {

@@ -35,7 +35,7 @@ export async function withServe<Result>(
 ): Promise<Result> {
   const cluster = await createCluster({ cli: join(root, CLI) })
   try {
-    const { url, log, child } = await cluster.serve(LOOPBACK, { topologies })
+    const { url, log, child } = await cluster.serve(LOOPBACK, { auth: 'local', topologies })
     return await work(url, log, child.pid)
   } finally {
     await cluster.close()

@@ -37,7 +37,7 @@ const KINDS = {
 /** Runs a JavaScript service and two Erlang nodes with this token until each has renewed, which takes 12 s. */
 export async function recordClientRequests(token: string): Promise<ClientRequests> {
   const cluster = await createCluster()
-  const served = await cluster.serve(LOOPBACK, { topologies: { web: REGISTRY, services: REGISTRY } })
+  const served = await cluster.serve(LOOPBACK, { auth: 'local', topologies: { web: REGISTRY, services: REGISTRY } })
   const recorder = await startRecorder(served.url)
   const { url, requests } = recorder
   const service = await join({ url, token, topology: 'services', address: { host: '127.0.0.1', port: 3000 } })

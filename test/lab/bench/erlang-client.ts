@@ -75,7 +75,7 @@ export async function makeRelease(directory: string): Promise<readonly string[]>
 
 /** Runs `work` beside a new function with an empty registry. */
 async function withFunction(work: (options: string) => Promise<void>): Promise<void> {
-  const raw = { topologies: { web: { sources: [{ registry: { store: 'memory' } }] } } }
+  const raw = { auth: 'local', topologies: { web: { sources: [{ registry: { store: 'memory' } }] } } }
   const { url, close } = await serve({ config: parseConfig(raw, { file: 'bench', env: {} }), log: silent, port: 0 })
   await work(`url => "${url}", topology => web, register => true`)
   await close()

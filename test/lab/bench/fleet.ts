@@ -48,7 +48,7 @@ export async function fleetFigures(place: Place): Promise<(Figure | Skipped)[]> 
   const config = join(place.directory, 'fleet.json')
   const started: Child[] = []
   try {
-    await writeFile(config, JSON.stringify({ topologies, log: { level: 'warn' } }))
+    await writeFile(config, JSON.stringify({ auth: 'local', topologies, log: { level: 'warn' } }))
     const served = await startServer(['cli/main.ts', 'serve', '--port', '0', '--config', config], place)
     const bare = await startServer(['test/lab/bench/bare-waits.ts'], place)
     started.push(served, bare)

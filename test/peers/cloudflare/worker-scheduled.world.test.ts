@@ -212,7 +212,7 @@ describe('the Worker of docs/guides/scheduled.md, bundled by wrangler from the p
   })
 
   it('takes its nodes from a discovery function', async (t) => {
-    const raw = { topologies: { web: { sources: [{ static: { nodes: NEIGHBOURS } }] } } }
+    const raw = { auth: 'local', topologies: { web: { sources: [{ static: { nodes: NEIGHBOURS } }] } } }
     const served = await serve({ config: parseConfig(raw, { file: 'test', env: {} }), log: createMemoryLog(), port: 0 })
     t.after(served.close)
     const answer: RequestListener = ({ url = '' }, response) =>

@@ -46,27 +46,11 @@ async function start(t: TestContext, location: string) {
 }
 
 describe('behind nginx', { skip: missingPrograms('nginx') }, () => {
-  it("with the guide's lines, a config that has lost its auth refuses every caller", async (t) => {
-    const { reload, register } = await start(t, GUIDE)
-    assert.equal(await register('discovery.example.com'), 401)
-    await reload({ topologies })
-    for (const host of ['discovery.example.com', 'localhost', '127.0.0.1:8787']) assert.equal(await register(host), 403)
+  it('a config that loses its auth admits nobody, even if nginx sends a local Host', async (t) => {
+    const { reload, register } = await start(t, GUIDE.replace(/proxy_set_header Host .*/, ''))
+    assert.equal((await reload({ topologies })).type, 'reload_failed')
+    for (const host of ['discovery.example.com', 'localhost']) assert.equal(await register(host), 401)
   })
-
-  for (const [line, host] of [
-    ['', 'discovery.example.com'],
-    ['proxy_set_header Host $host;', 'localhost'],
-  ]) {
-    it(`with ${line || 'no Host line'} it admits a stranger, of which the log warns`, async (t) => {
-      const { reload, register, log } = await start(
-        t,
-        GUIDE.replace(/proxy_set_header Host .*/, () => line),
-      )
-      await reload({ topologies })
-      assert.equal(await register(host), 200)
-      assert.match(log(), /auth_missing/)
-    })
-  }
 
   it("the guide's lines pass on a live service's socket, and the largest body", async (t) => {
     const { url } = await start(t, GUIDE)

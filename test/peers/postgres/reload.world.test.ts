@@ -19,7 +19,10 @@ it('reloads keep the leases in PostgreSQL, and leak no connection', {
   const untilConnections = (count: number) =>
     until(`${count} connections`, async () => (await client.query(OTHERS)).rowCount === count)
   const registry = { store: 'postgres', url: server.url, ttl: '1h' }
-  const configWith = (...sources: object[]) => ({ topologies: { web: { sources: [{ registry }, ...sources] } } })
+  const configWith = (...sources: object[]) => ({
+    auth: 'local',
+    topologies: { web: { sources: [{ registry }, ...sources] } },
+  })
   const { url, reload } = await startServe(t, configWith())
   const members = `${url}/v1/topologies/web/members`
   await fetch(`${members}/a@h`, { method: 'PUT', body: '{"id":"1"}' })

@@ -52,7 +52,7 @@ suite('The leases in a real PostgreSQL', { skip: missingPrograms('postgres'), ti
   /** Starts a function in a process of its own. */
   async function serve(t: TestContext, database = server.url) {
     const sources = [{ registry: { store: 'postgres', url: '${DATABASE_URL}', ttl: '10m' } }]
-    const config = { topologies: { web: { interval: '100ms', sources } }, log: { level: 'error' } }
+    const config = { auth: 'local', topologies: { web: { interval: '100ms', sources } }, log: { level: 'error' } }
     const running = await startServe(t, config, { env: { DATABASE_URL: database } })
     return { ...running, members: `${running.url}/v1/topologies/web/members` }
   }
@@ -236,6 +236,33 @@ suite('The leases in a real PostgreSQL', { skip: missingPrograms('postgres'), ti
     await until('the read to wait', async () => (await server.query(blocked)).length > 0)
     timeout.abort(new DOMException('', 'TimeoutError'))
     await assert.rejects(reading, { code: 'timeout', message: /pg_locks/ })
+  })
+
+  test("are in a table without the database's default grants, and an existing table keeps its own", async (t) => {
+    await server.query('CREATE DATABASE granting')
+    const url = server.url.replace(/\/postgres$/, '/granting')
+    const admin = new Client(url)
+    await admin.connect()
+    t.after(() => admin.end())
+    await admin.query(`CREATE ROLE anon; CREATE ROLE "Odd ""name"";";
+      ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO PUBLIC;
+      ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO anon, "Odd ""name"";" WITH GRANT OPTION`)
+    const granted = async () => {
+      const text = `SELECT has_table_privilege(role, 'rollcall_leases', 'SELECT, INSERT, UPDATE, DELETE, TRUNCATE')
+        FROM unnest($1::text[]) AS role`
+      return (await admin.query({ text, values: [['anon', 'Odd "name";']], rowMode: 'array' })).rows.flat()
+    }
+
+    const stores = await Promise.all(['a', 'b', 'c', 'd'].map((topology) => open(topology, url)))
+    await Promise.all(stores.map((store) => store.change('a@h', claiming('a@h'))))
+    assert.deepEqual(await granted(), [false, false])
+
+    await admin.query('GRANT SELECT ON rollcall_leases TO anon')
+    await (await open('e', url)).change('a@h', claiming('a@h'))
+    assert.deepEqual(await granted(), [true, false])
+    // With row-level security, this role would read an empty registry.
+    await admin.query('SET ROLE anon')
+    assert.equal((await admin.query(`SELECT 1 FROM rollcall_leases WHERE node = 'a@h'`)).rowCount, 5)
   })
 
   test('need a table, and a user who may not create it learns what to do', async () => {

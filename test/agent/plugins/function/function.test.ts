@@ -282,7 +282,12 @@ test('with a real function it lists the same members, and uses the name of its o
     policy: { ...defaultPolicy },
     sources: [{ id: 'static', kind: 'static' as const, options: { nodes: [B, 'c@10.0.0.3'] } }],
   }
-  const config = { topologies: { web: topology }, agent: { leaveOnExit: false }, log: { level: 'silent' as const } }
+  const config = {
+    auth: 'local',
+    topologies: { web: topology },
+    agent: { leaveOnExit: false },
+    log: { level: 'silent' as const },
+  }
   const log = createFakeLog()
   const served = await serve({ config, log, port: 0 })
   t.after(() => served.close())

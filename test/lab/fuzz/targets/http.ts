@@ -12,7 +12,7 @@ const agents = { authorization: `Bearer ${token}` }
 const raw = {
   topologies: {
     web: { sources: [{ static: { nodes: ['app@10.0.0.1', 'app@10.0.0.2'] } }] },
-    shop: { sources: [{ registry: {} }] },
+    shop: { sources: [{ registry: { store: 'memory' } }] },
   },
   auth: [
     { name: 'agents', sha256: createHash('sha256').update(token).digest('hex'), verbs: ['read', 'plan', 'register'] },

@@ -24,7 +24,11 @@ async function setUp(t: TestContext, interval = '100ms') {
   const directory = await temporaryDirectory()
   t.after(() => directory.remove())
   const web = { interval, sources: [{ registry: { store: 'memory', ttl: '10m' } }] }
-  const { url, close } = await serve({ config: parseConfig({ topologies: { web } }, origin), log, port: 0 })
+  const { url, close } = await serve({
+    config: parseConfig({ auth: 'local', topologies: { web } }, origin),
+    log,
+    port: 0,
+  })
   t.after(close)
   const client = createClient({ url, topology: 'web' })
 

@@ -32,7 +32,11 @@ describe('infra/cron/cron.sh', {
 }, () => {
   async function serveSource(port: number, source: object, policy: object = FAST_REMOVAL, hosts?: string[]) {
     const topologies = { web: { interval: '100ms', sources: [source], policy, hosts } }
-    return await serve({ config: parseConfig({ topologies }, { file: 'test', env: {} }), log: createMemoryLog(), port })
+    return await serve({
+      config: parseConfig({ auth: 'local', topologies }, { file: 'test', env: {} }),
+      log: createMemoryLog(),
+      port,
+    })
   }
 
   /** Starts the nodes. Each has a directory with its release and the script. */

@@ -18,7 +18,7 @@ test('three nodes that start together with a new function connect without a seco
 }, async (t) => {
   const { boot } = await openCluster(t)
   const config = parseConfig(
-    { topologies: { web: { interval: '1h', sources: [{ registry: {} }] } } },
+    { auth: 'local', topologies: { web: { interval: '1h', sources: [{ registry: {} }] } } },
     { file: 'test', env: {} },
   )
 

@@ -15,7 +15,10 @@ for (const otp of releases) {
 
     before(async () => {
       cluster = await createCluster({ otp })
-      const config = { topologies: { web: { interval: '500ms', sources: [{ registry: { ttl: '6s' } }] } } }
+      const config = {
+        auth: 'local',
+        topologies: { web: { interval: '500ms', sources: [{ registry: { ttl: '6s' } }] } },
+      }
       url = (await cluster.serve(LOOPBACK, config)).url
     })
     after(() => cluster?.close())

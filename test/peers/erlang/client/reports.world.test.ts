@@ -37,7 +37,7 @@ async function openListing(t: TestContext, listed: readonly string[], policy = {
     response.writeHead(source.status).end(JSON.stringify(source.listed.map((each) => ({ name: nameOf(each) }))))
   })
   const web = { interval: '200ms', sources: [{ http: { url: api.url, node: '{name}' } }], policy }
-  const config = parseConfig({ topologies: { web } }, { file: 'test', env: {} })
+  const config = parseConfig({ auth: 'local', topologies: { web } }, { file: 'test', env: {} })
   const { url, close } = await serve({ config, log: createMemoryLog(), port: 0 })
   t.after(close)
   const cluster = await openCluster(t)

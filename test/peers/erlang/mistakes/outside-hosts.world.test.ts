@@ -1,7 +1,7 @@
 // Two real nodes register with host names, which the private ranges of a new project do not allow.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { PRIVATE_HOSTS } from '../../../../core/config/registry-warnings.ts'
+import { PRIVATE_HOSTS } from '../../../../core/model/allowlist.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { defaultRelease } from '../../../support/otp.ts'
 import { labSuite } from '../client/client-lab.ts'

@@ -113,7 +113,10 @@ test('a node syncs again with a peer that has reconnected, even if global knows 
 test('a sidecar warns while global:sync hangs, and its function names the node', { skip }, async (t) => {
   const { mesh, nodes, names } = await startNodes(t, 2)
   const topologies = { web: { sources: [{ static: { nodes: names } }] } }
-  const { url, close } = await serve({ config: parseConfig({ topologies, log: { level: 'silent' } }), port: 0 })
+  const { url, close } = await serve({
+    config: parseConfig({ auth: 'local', topologies, log: { level: 'silent' } }),
+    port: 0,
+  })
   t.after(close)
   const health = async () => await (await fetch(`${url}/v1/topologies/web/health`)).json()
   const statusOfNode = async () => (await health()).members[1].status
@@ -133,7 +136,10 @@ test('a sidecar warns while global:sync hangs, and its function names the node',
 test("a sidecar's reasons reach its discovery function, also after a reload", { skip }, async (t) => {
   const { mesh, nodes, names } = await startNodes(t, 2)
   const topologies = { web: { interval: '500ms', sources: [{ registry: { store: 'memory' } }] } }
-  const { url, close } = await serve({ config: parseConfig({ topologies, log: { level: 'silent' } }), port: 0 })
+  const { url, close } = await serve({
+    config: parseConfig({ auth: 'local', topologies, log: { level: 'silent' } }),
+    port: 0,
+  })
   t.after(close)
   const topology = { sources: [{ function: { url, register: true } }] }
   const [sidecar] = await Promise.all(nodes.map((node) => mesh.control({ ...sidecarOf(node), topology })))

@@ -10,12 +10,15 @@ import { temporaryDirectory } from '../../support/cli-process.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 
 const origin = { file: 'rollcall.yaml', env: {} }
-const BARE = {
+const AGENT = {
   node: 'a@10.0.0.1',
   distribution: { exec: { connect: ['true'], disconnect: ['true'], list: ['true'] } },
-  topologies: { web: { sources: [], policy: { grace: 300 } } },
+  auth: 'none',
 }
-const UNIT = /topologies\.web\.policy\.grace: 300 has no unit and is read as 300ms/
+// Its header loses the spaces.
+const HTTP = { url: 'http://127.0.0.1:1', node: '{name}', headers: { Accept: ' text/json ' } }
+const UNTRIMMED = { ...AGENT, topologies: { web: { interval: 'never', sources: [{ http: HTTP }] } } }
+const TRIMMED = /http\.headers\.Accept: the value is used without/
 
 async function fileWith(t: TestContext, raw: object): Promise<string> {
   const directory = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(raw, undefined, 1) })
@@ -49,26 +52,61 @@ async function printed(t: TestContext, raw: object, json: boolean) {
 
 test('rollcall config prints a warning once, on stderr', async (t) => {
   for (const json of [false, true]) {
-    const { code, stdout, lines } = await printed(t, BARE, json)
+    const { code, stdout, lines } = await printed(t, UNTRIMMED, json)
     assert.deepEqual([code, lines.length], [0, 1])
-    assert.match(lines.join(), UNIT)
-    assert.doesNotMatch(stdout, /unit/)
+    assert.match(lines.join(), TRIMMED)
+    assert.doesNotMatch(stdout, /without/)
   }
 })
 
-test('rollcall config --json warns about each wrong value, needs no variable, and exits with 0', async (t) => {
+test('rollcall config lists all that a config of 0.7.0 must change, and each topology that gets the default hosts', async (t) => {
+  const topologies = {
+    web: { sources: [{ registry: { ttl: 60_000 } }], policy: { grace: 300 } },
+    jobs: { sources: [{ registry: {} }, { static: { nodes: ['#a@h'] } }] },
+    open: { sources: [{ registry: {} }], hosts: 'any' },
+    aws: { sources: [{ ec2: { basename: 'app', timeout: 5_000 } }], groupBy: 'basename' },
+    lan: {
+      sources: [{ gossip: { heartbeat: 500 } }, { http: { ...HTTP, headers: { Token: '$TOKEN', Key: '${UNSET}' } } }],
+    },
+  }
+  const { code, stdout, lines } = await printed(t, { topologies }, false)
+  assert.deepEqual([code, stdout], [2, ''])
+  const options = lines.map((line) => line.replace(/\S*rollcall\.yaml(, line \d+, column \d+)?: (topologies\.)?/, ''))
+  assert.deepEqual(options.map((line) => /^(warning: )?[^:.]+(\.\S+(?=:))?/.exec(line)[0]).toSorted(), [
+    'a discovery function needs auth',
+    'aws.groupBy',
+    'aws.sources[0].ec2.tags',
+    'aws.sources[0].ec2.timeout',
+    'jobs.sources[1].static.nodes',
+    'lan.sources[0].gossip.heartbeat',
+    'lan.sources[0].gossip.secret',
+    'lan.sources[1].http.headers.Token',
+    'warning: jobs',
+    'warning: web',
+    'web.policy.grace',
+    'web.sources[0].registry.ttl',
+  ])
+})
+
+test('rollcall config warns of a missing auth if the config may be that of a function', async (t) => {
+  const { code, lines } = await printed(t, { topologies: { web: { sources: [{ static: { nodes: [] } }] } } }, false)
+  assert.equal(code, 0)
+  assert.match(lines.join('\n'), /^warning: .*needs auth.*auth: local\.$/)
+})
+
+test('rollcall config --json names each wrong value, needs no variable, and prints no config', async (t) => {
   const policy = { budget: '${UNSET}', misses: 'many', stale: '${OTHER:-soon}', maxWait: 'long' }
   const topologies = { web: { interval: 5, sources: [{ http: { url: '${UNSET}/nodes', host: '{ip}' } }], policy } }
-  const { code, stdout, lines } = await printed(t, { topologies }, true)
-  assert.deepEqual([code, JSON.parse(stdout)], [0, { topologies }])
-  const options = lines.map((line) => /^warning: .*, line \d+, column \d+: topologies\.web\.(\S+):/.exec(line)?.[1])
+  const { code, stdout, lines } = await printed(t, { auth: 'none', topologies }, true)
+  assert.deepEqual([code, stdout], [2, ''])
+  const options = lines.map((line) => /, line \d+, column \d+: topologies\.web\.(\S+):/.exec(line)?.[1])
   assert.deepEqual(options.map(String).toSorted(), ['interval', 'policy.maxWait', 'policy.misses', 'policy.stale'])
 })
 
-test('rollcall config --json warns about two sources with one name', async (t) => {
+test('rollcall config --json refuses two sources with one name', async (t) => {
   const source = { static: { nodes: [] } }
-  const { lines } = await printed(t, { topologies: { web: { sources: [source, source] } } }, true)
-  assert.match(lines.join(), /sources\[1\]\.static: /)
+  const { code, lines } = await printed(t, { topologies: { web: { sources: [source, source] } } }, true)
+  assert.match(`${code} ${lines.join()}`, /^2 .*sources\[1\]\.static: /)
 })
 
 test('rollcall config --json rejects a topology whose sources are not a list', async (t) => {
@@ -77,12 +115,12 @@ test('rollcall config --json rejects a topology whose sources are not a list', a
 })
 
 test('doctor has a warning among the checks of the config', async (t) => {
-  const checks = runChecks({ config: await fileWith(t, BARE) }, () => undefined)
+  const checks = runChecks({ config: await fileWith(t, UNTRIMMED) }, () => undefined)
   for await (const { results } of checks) {
     const warnings = results.filter(({ status }) => status === 'warning')
     assert.deepEqual(
       warnings.map(({ code }) => code),
-      ['duration_without_unit'],
+      ['value_trimmed'],
     )
     break
   }
@@ -90,13 +128,13 @@ test('doctor has a warning among the checks of the config', async (t) => {
 
 test('an agent and a function log a warning once', async () => {
   const [ofAgent, ofFunction] = [createFakeLog(), createFakeLog()]
-  const agent = createAgent(parseConfig(BARE, origin), { log: ofAgent })
+  const agent = createAgent(parseConfig(UNTRIMMED, origin), { log: ofAgent })
   await agent.discover()
   await agent.discover()
   await agent.stop()
-  await (await serve({ config: parseConfig(BARE, origin), log: ofFunction, port: 0 })).close()
+  await (await serve({ config: parseConfig(UNTRIMMED, origin), log: ofFunction, port: 0 })).close()
   for (const { lines } of [ofAgent, ofFunction]) {
-    assert.equal(lines.filter((line) => line.startsWith('warn') && UNIT.test(line)).length, 1)
+    assert.equal(lines.filter((line) => line.startsWith('warn') && TRIMMED.test(line)).length, 1)
   }
 })
 
@@ -106,7 +144,7 @@ test('rollcall config hides what may be a password before the @ in the path of a
 })
 
 test('a registry gets a warning only if no token may register with it', async (t) => {
-  const topologies = { web: { sources: [{ registry: {} }] }, jobs: { sources: ['none'] } }
+  const topologies = { web: { sources: [{ registry: {} }], hosts: 'any' }, jobs: { sources: ['none'] } }
   const token = (more) => [{ name: 'nodes', sha256: 'a1'.repeat(32), ...more }]
   for (const [auth, count] of [
     [token(), 1],
@@ -114,7 +152,6 @@ test('a registry gets a warning only if no token may register with it', async (t
     [token({ verbs: ['register'], topologies: ['web'] }), 0],
     [token({ verbs: ['register'] }), 0],
     ['none', 0],
-    [undefined, 0],
   ]) {
     for (const json of [false, true]) {
       const { code, lines } = await printed(t, { topologies, auth }, json)
@@ -124,7 +161,7 @@ test('a registry gets a warning only if no token may register with it', async (t
   }
 })
 
-test('groupBy gets a warning only if the sources give all nodes one basename', async (t) => {
+test('groupBy is refused only if the sources give all nodes one basename', async (t) => {
   const dns = (basename?: string, name = 'dns') => ({ dns: { query: 'app.internal', basename, name } })
   const controller = { distribution: { beam: { mode: 'controller', cookie: 'secret' } } }
   const sidecar = { node: 'shop@10.0.0.1', distribution: { beam: { cookie: 'secret' } } }
@@ -138,9 +175,13 @@ test('groupBy gets a warning only if the sources give all nodes one basename', a
   ] as const) {
     // The JSON is for a function, which cannot ask the nodes for their names.
     for (const json of rest === controller ? [false] : [false, true]) {
-      const { code, lines } = await printed(t, { ...rest, topologies: { web: { sources, groupBy: 'basename' } } }, json)
-      const warnings = lines.filter((line) => line.includes('topologies.web.groupBy: it has no effect'))
-      assert.deepEqual([code, warnings.length], [0, count], JSON.stringify([rest, sources]))
+      const { code, lines } = await printed(
+        t,
+        { ...rest, auth: 'none', topologies: { web: { sources, groupBy: 'basename' } } },
+        json,
+      )
+      const errors = lines.filter((line) => line.includes('topologies.web.groupBy: it has no effect'))
+      assert.deepEqual([code, errors.length], [2 * count, count], JSON.stringify([rest, sources]))
     }
   }
 })

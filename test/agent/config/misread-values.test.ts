@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { parseYaml } from '../../../agent/config/yaml.ts'
 import { parseConfig } from '../../../core/config/config.ts'
+import { parseFunctionConfig } from '../../../core/config/function-config.ts'
 
 const file = 'rollcall.yaml'
 const API = { url: 'https://api.test', host: '{ip}' }
@@ -20,50 +21,32 @@ function readSource(source: object, env: Record<string, string> = {}) {
 }
 
 describe('a duration without a unit', () => {
-  it('is read as milliseconds, with a warning that has its line and both ways to write it', () => {
+  it('is refused, with its line and both ways to write it', () => {
     const raw = parseYaml('topologies:\n  web:\n    sources: []\n    policy: { grace: 300 }\n', file)
-    const { topologies, warnings } = parseConfig(raw, { file, env: {} })
-    assert.equal(topologies['web']?.policy.grace, 300)
-    assert.deepEqual(warnings, [
-      {
-        code: 'duration_without_unit',
-        path: ['topologies', 'web', 'policy', 'grace'],
-        message:
-          'rollcall.yaml, line 4, column 22: topologies.web.policy.grace: 300 has no unit and is read as 300ms. Write 300s for seconds, or 300ms to keep it.',
-      },
-    ])
+    const message = 'rollcall.yaml, line 4, column 22: topologies.web.policy.grace: 300 has no unit: 300s or 300ms?'
+    assert.throws(() => parseConfig(raw, { file, env: {} }), { code: 'config', message })
   })
 
-  it('gets a warning in the topology, in the policy and in the options of sources', () => {
-    const policy = { grace: 1, confirm: 1, stale: 1, drain: 1, dialTimeout: 100, halfLife: 1_000, maxWait: 100 }
+  it('is refused in the topology, in the policy and in the options of sources', () => {
+    const policies = ['grace', 'confirm', 'stale', 'drain', 'dialTimeout', 'halfLife', 'maxWait']
     const sources = [
-      { dns: { query: 'web.test', timeout: 30 } },
-      { consul: { service: 'web', timeout: 30 } },
-      { gossip: { heartbeat: 500 } },
+      { dns: { query: 'web.test', timeout: 3_600 } },
+      { consul: { service: 'web', timeout: 3_600 } },
+      { gossip: { secret: 's', heartbeat: 3_600 } },
       { registry: { ttl: 3_600 } },
       { function: { url: API.url, register: { ttl: 3_600 } } },
     ]
-    const ofSources = [
-      '0.dns.timeout',
-      '1.consul.timeout',
-      '2.gossip.heartbeat',
-      '3.registry.ttl',
-      '4.function.register.ttl',
+    const topologies = [
+      { interval: 3_600 },
+      ...policies.map((key) => ({ policy: { [key]: 3_600 } })),
+      ...sources.map((source) => ({ sources: [source] })),
     ]
-    const paths = [
-      'interval',
-      ...Object.keys(policy).map((key) => `policy.${key}`),
-      ...ofSources.map((path) => `sources.${path}`),
-    ]
-    assert.deepEqual(
-      read({ interval: 1_800, policy, sources }).found.toSorted(),
-      paths.map((path) => `duration_without_unit ${path}`).toSorted(),
-    )
+    for (const web of topologies) assert.throws(() => read(web), /3600 has no unit/, JSON.stringify(web))
   })
 
   it('is not confused with 0, or with another number whose key is that of a duration', () => {
     const sources = [
-      { gossip: { ttl: 2 } },
+      { gossip: { secret: 's', ttl: 2 } },
       { http: { ...API, query: { timeout: 30 } } },
       { './own.ts': { timeout: 30 } },
     ]
@@ -88,15 +71,20 @@ describe('a value that looks like a template', () => {
     assert.deepEqual([options['url'], found], [DB, []])
   })
 
-  it('is used as it is, with a warning that does not quote it, if it is in the file', () => {
-    for (const token of ['$ZEBRA', '{{ .Values.zebra }}', '${UNSET:-$ZEBRA}']) {
-      const { found, said } = readSource({ function: { url: API.url, token } })
-      assert.deepEqual(found, ['unfilled_template sources.0.function.token'])
-      assert.doesNotMatch(said, /zebra/i)
-    }
+  it('is refused without being quoted if it is in the file', () => {
+    const tokens = ['$ZEBRA', '$zebra', '{{ .Values.zebra }}', '${UNSET:-$ZEBRA}']
+    const sources = [
+      ...tokens.map((token) => ({ function: { url: API.url, token } })),
+      { gossip: { secret: '$ZEBRA' } },
+      { http: { ...API, headers: { Authorization: 'Bearer $ZEBRA' } } },
+      { http: { ...API, url: 'https://api.test/$ZEBRA/nodes' } },
+      { 'rollcall-own': { token: '$ZEBRA' } },
+    ]
+    const message = /^(?!.*zebra).*the value contains .*Write a variable as \$\{NAME\}.*variable\.$/i
+    for (const source of sources) assert.throws(() => readSource(source), { code: 'config', message })
   })
 
-  it('gets no warning in the arguments of a program or the options of a plugin', () => {
+  it('is accepted in the arguments of a program or the options of a plugin', () => {
     const sources = [
       { exec: { command: ['docker', '{{.Names}}', '$ALL'] } },
       { 'rollcall-own': { format: '{{.Name}}' } },
@@ -138,11 +126,43 @@ describe('a secret, a header or a parameter', () => {
     assert.deepEqual([options['query'], found], [{ q: '"a b"' }, []])
   })
 
-  it('may be empty if only its name suggests a secret, with a warning', () => {
-    const { options, found } = readSource({ http: { ...API, query: { passwordless: '${MODE:-}' } } })
-    assert.deepEqual(
-      [options['query'], found],
-      [{ passwordless: '' }, ['empty_secret sources.0.http.query.passwordless']],
-    )
+  it('is refused if its variable is empty', () => {
+    for (const source of [
+      { http: { ...API, query: { api_key: '${KEY:-}' } } },
+      { 'rollcall-own': { token: '${KEY:-}' } },
+    ]) {
+      assert.throws(() => readSource(source), { code: 'config', message: /the secret \$\{KEY\} is empty/ })
+    }
+  })
+})
+
+describe('an option that cannot apply', () => {
+  it('is refused in the policy of a controller', () => {
+    const distribution = { beam: { mode: 'controller', cookie: 'c' } }
+    for (const policy of [{ readiness: 'latched' }, { dialsPerRound: 5 }]) {
+      const raw = { distribution, topologies: { web: { sources: [], policy } } }
+      assert.throws(() => parseConfig(raw), { code: 'config', message: /policy\.\w+: a controller .*Remove/ })
+    }
+  })
+
+  it('is refused if hosts has any in a list', () => {
+    assert.throws(() => read({ hosts: ['any'] }), /write hosts: any/)
+  })
+})
+
+describe('a serverless function', () => {
+  it('refuses the same values, and has the same warnings', () => {
+    const parse = (web) =>
+      parseFunctionConfig({ topologies: { web: { sources: [], ...web } } }, { file, env: { KEY: '' } })
+    for (const [web, message] of [
+      [{ policy: { grace: 300 } }, /no unit/],
+      [{ sources: [{ http: { ...API, query: { token: '$KEY' } } }] }, /without braces/],
+      [{ sources: [{ http: { ...API, query: { token: '${KEY}' } } }] }, /is empty/],
+      [{ sources: [{ static: { nodes: ['#a@h'] } }] }, /punctuation/],
+      [{ sources: [{ dns: { query: 'web.test', basename: 'app' } }], groupBy: 'basename' }, /no effect/],
+    ] as const) {
+      assert.throws(() => parse(web), { code: 'config', message })
+    }
+    assert.equal(parse({ sources: [{ registry: {} }] }).warnings[0].code, 'registry_without_hosts')
   })
 })

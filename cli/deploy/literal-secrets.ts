@@ -1,14 +1,23 @@
 // Finds the secrets that a config has in plain text, and replaces them by variables. A generated file is committed and deployed, and the settings of a
 // function can be read in the cloud provider's console, so neither may contain one.
 import { isPlaceholder } from '../../core/config/text/placeholders.ts'
-import { type ConfigPath, configMessage, isDatabaseUrl, isSecret, valueAt } from '../../core/schema/errors.ts'
+import type { RollcallError } from '../../core/common/error.ts'
+import {
+  type ConfigPath,
+  configError,
+  configMessage,
+  isDatabaseUrl,
+  isSecret,
+  valueAt,
+  withoutJoinedSecret,
+} from '../../core/schema/errors.ts'
 import { entriesOf, ownKeys, withoutNames } from '../../core/schema/option-path.ts'
 import { isSecretOption, secretsInUrl } from '../../core/schema/redact.ts'
 
 /** A value that is, or may be, a secret in plain text. */
 export interface LiteralSecret {
   readonly path: ConfigPath
-  /** False for a header with an unusual name, and for a URL in an option that is not a secret itself. */
+  /** False for a header whose name does not tell. */
   readonly isCertain: boolean
 }
 
@@ -20,8 +29,7 @@ export interface SecretVariable {
   readonly value: string
 }
 
-/** Why a literal secret matters in a function, and what to do. */
-export const READABLE = "would be readable in the function's settings. Use a variable like ${NAME}."
+const READABLE = "would be readable in the function's settings. Use a variable like ${NAME}."
 
 // These compare the fields of a response, as in `up: { authorized: true }`. They have no credentials, whatever a field is called.
 const FILTERS = new Set<unknown>(['up', 'leaving', 'tags', 'attributes', 'to'])
@@ -29,6 +37,7 @@ const FILTERS = new Set<unknown>(['up', 'leaving', 'tags', 'attributes', 'to'])
 const ONLY_VARIABLE = /^([\w-]+[ =])?\$\{\w+(:-)?\}$/
 // A default is plain text too.
 const REFERENCE = /\$\{(\w+)(?::-([^{}]*))?\}/g
+const SECRET_HEADER = /auth|key|signature|credential/i
 const PUBLIC_HEADER = /^(accept.*|cache-control|content-type|host|metadata.*|user-agent|.*version)$/i
 // A shorter value of another header is a word like `true`.
 const MIN_HEADER_LENGTH = 8
@@ -43,20 +52,34 @@ export function literalSecrets(raw: unknown): LiteralSecret[] {
     if (ONLY_VARIABLE.test(String(value)) || isPlaceholder(value)) return []
     const plain = String(value).replaceAll(REFERENCE, '$2')
     if (withoutNames(path).at(-2) === 'headers') {
-      const isCertain = isSecret(path.slice(-1))
-      const isPublic = PUBLIC_HEADER.test(String(path.at(-1))) || plain.length < MIN_HEADER_LENGTH
+      const name = String(path.at(-1))
+      const isPublic = PUBLIC_HEADER.test(name) || plain.length < MIN_HEADER_LENGTH
+      const isCertain = isSecret([name]) || (SECRET_HEADER.test(name) && !isPublic)
       return isCertain || !isPublic ? { path, isCertain } : []
     }
     if (isSecretOption(path) && !isDatabaseUrl(path)) return { path, isCertain: true }
-    return secretsInUrl(plain).length > 0 ? { path, isCertain: isDatabaseUrl(path) } : []
+    return secretsInUrl(plain).length > 0 ? { path, isCertain: true } : []
   })
 }
 
-/** Warns about each literal secret in the config of a function. */
+/** One `config` error for each literal secret in a config that is deployed, also if a typo has made it part of a key. */
+export function literalSecretErrors(raw: unknown, file: string): RollcallError[] {
+  const inValues = literalSecrets(raw).flatMap(({ path, isCertain }) => (isCertain ? [path] : []))
+  const inKeys = [...entriesOf(raw)].flatMap(([path, value]) => (value === null && hasJoinedSecret(path) ? [path] : []))
+  const sentence = `this secret is written in plain text, and ${READABLE}`
+  return [...inValues, ...inKeys].map((path) => configError(file, path, sentence))
+}
+
+function hasJoinedSecret(path: ConfigPath): boolean {
+  const key = path.at(-1)
+  return typeof key === 'string' && withoutJoinedSecret(key) !== key
+}
+
+/** Warns about each header of such a config that may be a literal secret. */
 export function literalSecretWarnings(raw: unknown, file: string): string[] {
-  return literalSecrets(raw).map(({ path }) =>
-    configMessage(file, path, `this value may be a secret in plain text, which ${READABLE}`),
-  )
+  return literalSecrets(raw)
+    .filter(({ isCertain }) => !isCertain)
+    .map(({ path }) => configMessage(file, path, `this value may be a secret in plain text, which ${READABLE}`))
 }
 
 /** Returns a copy of a config with a variable for each literal secret. A variable that had the secret as its default keeps its name. */
