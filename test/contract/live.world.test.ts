@@ -105,8 +105,10 @@ for (const kind of HOSTS) {
         await gateway.sees(2)
 
         const lateGateway = await start('the late gateway', { joinWith, live, address: null })
+        // A live gateway may hear of the next service before that one's `join` has resolved.
+        assert.equal(lateGateway.ports(), '2')
         const lateService = await start(3, { joinWith, live })
-        assert.deepEqual([lateGateway.ports(), lateService.ports()], ['2', '2'])
+        assert.equal(lateService.ports(), '2')
         await newcomer.sees(3)
         for (const { cluster } of [gateway, lateGateway, lateService]) assert.equal(cluster.error, undefined)
       })
