@@ -14,7 +14,7 @@ import type { Discovery } from './discover.ts'
 // which cannot know of them.
 const LASTING_FAULTS = new Set<unknown>(['registration_failed', 'state_not_written', 'lease_too_short'])
 // The codes with which a function, an HTTP API, AWS or PostgreSQL refuses the credentials.
-const REFUSED = /^(unauthenticated|(\w+_)?forbidden|http_40[13]|credentials_refused|postgres_refused)$/
+const REFUSED = /^(unauthenticated|tls_required|(\w+_)?forbidden|http_40[13]|credentials_refused|postgres_refused)$/
 
 /**
  * Hosts that are off must not fail each round, and state/warnings.ts warns about each of them. But the other side of a

@@ -245,6 +245,7 @@ const PAGE = { 'text/html': { schema: { type: 'string' } } }
 const DENIALS: ProblemCode[] = [
   'unauthenticated',
   'verb_forbidden',
+  'tls_required',
   'too_many_requests',
   'auth_not_configured',
   'config',

@@ -39,6 +39,11 @@ async function refresh() {
     mayRepeat = response.status !== 401 && response.status !== 403
     if (!mayRepeat) withStorage((storage) => storage.removeItem(TOKEN_KEY))
     else if (response.ok && token !== undefined) withStorage((storage) => storage.setItem(TOKEN_KEY, token))
+    // The host itself has refused the token, so there is no page.
+    if (!mayRepeat && text.startsWith('{')) {
+      pause.hidden = true
+      return show(JSON.parse(text).detail, 'bad')
+    }
     const parts = text.startsWith('[') ? JSON.parse(text) : [text]
     const source = parts.map((part) => (typeof part === 'string' ? part : last.source.slice(...part))).join('')
     const next = new DOMParser().parseFromString(source, 'text/html')

@@ -17,6 +17,7 @@ import { serveLoopback, serveSigningProxy } from '../support/loopback.ts'
 import { serve } from '../../functions/node.ts'
 import { createFakeLog } from '../support/fakes.ts'
 import { functionOf } from '../support/function-views.ts'
+import { createPlainHttpGuard } from '../../functions/http/plain-http.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { startBrowser } from '../support/browser.ts'
 import { isFull } from '../support/suites.ts'
@@ -48,9 +49,10 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
   })
 
   async function showAgent(view: StatusView, host = '127.0.0.1'): Promise<string> {
+    const token = host === '127.0.0.1' ? undefined : TOKEN
     const ended = new AbortController()
     servers.push(() => ended.abort())
-    const { url } = await serveHealth(`${host}:0`, { view, signal: ended.signal, token: () => TOKEN })
+    const { url } = await serveHealth(`${host}:0`, { view, signal: ended.signal, token: () => token })
     return url
   }
 
@@ -275,6 +277,19 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
       assert.deepEqual(await otherTab.evaluate('[sessionStorage.length, document.forms[0].id]'), [0, 'token'])
     })
   }
+
+  it('of a function says to rotate a token that came over plain HTTP from a public address', async (t) => {
+    const config = parseConfig(WITH_AUTH, ORIGIN)
+    const app = createApp({ ...config, log: createFakeLog(), guard: createPlainHttpGuard(config, () => '203.0.113.9') })
+    const listener = getRequestListener((request) => app.fetch(request), { overrideGlobalObjects: false })
+    const untilTheEnd = { after: (stop) => servers.push(stop) }
+    const { url } = await serveLoopback(untilTheEnd, (request, response) => void listener(request, response))
+    const page = await open(t, url, { expected: /status of 40[13]/ })
+    await page.type('#secret', TOKEN)
+    await page.keyboard.press('Enter')
+    await page.waitForFunction(`document.getElementById('live').textContent.includes('Rotate the token')`)
+    assert.equal(await page.evaluate('sessionStorage.length'), 0)
+  })
 
   it('of a function forgets a token that is refused later, and asks for another', async (t) => {
     const apps = [['read'], ['plan']].map((verbs) => {
