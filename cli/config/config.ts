@@ -16,8 +16,8 @@ import type { CommonOptions } from '../shared/load-config.ts'
 import { hostOfConfig } from '../shared/function-project.ts'
 import { printJson, printLines, USAGE_EXIT_CODE } from '../shared/print.ts'
 import { readCommandConfig } from '../shared/read-config.ts'
-import { type Findings, functionSources, listFindings } from './findings.ts'
 import { literalSecretErrors } from '../deploy/literal-secrets.ts'
+import { type Findings, functionSources, listFindings } from './findings.ts'
 import { configJsonSchema } from './schema.ts'
 
 const HIDDEN = '(hidden)'
@@ -36,7 +36,7 @@ export async function config({ config: file, json }: CommonOptions): Promise<num
   const raw = await readCommandConfig(file)
   const origin = { file, env: withCookie(process.env) }
   const functionConfig = json ? configForFunction(raw, file) : undefined
-  const findings = listFindings(raw, json ? { file, host: 'serverless' } : { ...origin, host: hostOfConfig(file) })
+  const findings = listFindings(raw, { ...origin, host: json ? 'serverless' : hostOfConfig(file) })
   const isValid = findings.errors.length === 0
   try {
     if (isValid && functionConfig !== undefined) printJson(functionConfig)

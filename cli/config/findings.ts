@@ -28,8 +28,7 @@ export interface Findings {
 
 interface FindingOptions {
   readonly file: string
-  /** @default no variable is set */
-  readonly env?: NodeJS.ProcessEnv
+  readonly env: NodeJS.ProcessEnv
   /** @default an agent, or `rollcall serve` */
   readonly host?: ConfigHost | undefined
 }
@@ -43,7 +42,7 @@ export const functionSources = { ...functionSourceSchemas, ...awsSources }
 
 /** Checks a config as it is written. Throws `config` if it is not a map, or has an invalid `${…}`. */
 export function listFindings(written: unknown, options: FindingOptions): Findings {
-  const { file, env = {} } = options
+  const { file, env } = options
   const locate = (error: unknown) => locatedError(error, written, { file, env }) as RollcallError
   try {
     const { errors, warnings } = check(written, options)
@@ -53,7 +52,7 @@ export function listFindings(written: unknown, options: FindingOptions): Finding
   }
 }
 
-function check(written: unknown, { file, env = {}, host }: FindingOptions): Findings {
+function check(written: unknown, { file, env, host }: FindingOptions): Findings {
   const isDeployed = host !== undefined && host !== 'serve'
   const isFunctionOnly = isDeployed && host !== 'scheduled'
   const raw = isFunctionOnly ? functionPart(requireMap(written, file)) : written
@@ -104,7 +103,7 @@ function sourceErrors(
   }
 }
 
-function checkAuth(raw: unknown, { file, env = {}, host }: FindingOptions): Findings {
+function checkAuth(raw: unknown, { file, env, host }: FindingOptions): Findings {
   const { auth } = fieldsOf(raw)
   if (auth === 'local' && (host === 'worker' || host === 'lambda')) {
     return { errors: [configError(file, ['auth'], AUTH_LOCAL)], warnings: [] }

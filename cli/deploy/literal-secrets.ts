@@ -62,7 +62,7 @@ export function literalSecrets(raw: unknown): LiteralSecret[] {
   })
 }
 
-/** One `config` error for each literal secret in a config that is deployed, also if a typo has made it part of a key. */
+/** One `config` error for each literal secret in a deployed config, also if a typo has made it part of a key. */
 export function literalSecretErrors(raw: unknown, file: string): RollcallError[] {
   const inValues = literalSecrets(raw).flatMap(({ path, isCertain }) => (isCertain ? [path] : []))
   const inKeys = [...entriesOf(raw)].flatMap(([path, value]) => (value === null && hasJoinedSecret(path) ? [path] : []))

@@ -48,9 +48,8 @@ const DEFERRED_UPDATE =
 
 /**
  * Throws `config` if Cloudflare would refuse the `ROLLCALL_CONFIG` of these settings, if it has a literal secret, or if
- * the Worker could not run with it. `env` has values for the secrets.
- * A secret needs one only if it must have a certain format, such as a URL. `warn` gets a message for
- * each warning.
+ * the Worker could not run with it. `env` has values for the secrets. A secret needs one only if it must have a certain
+ * format, such as a URL. `warn` gets the message of each warning.
  *
  * @example
  * import { checkWorker } from 'rollcall/deploy'

@@ -202,7 +202,7 @@ function describeUpgrade({ directory, dependency, hasClient }: InstalledProject,
 async function findingsOf(project: FunctionProject): Promise<Findings> {
   try {
     const file = await deployedConfigFile(project)
-    return listFindings(await readCommandConfig(file), { file, host: targetOf(project) })
+    return listFindings(await readCommandConfig(file), { file, env: process.env, host: targetOf(project) })
   } catch (error) {
     if (!(error instanceof RollcallError)) throw error
     return { errors: [error], warnings: [] }
