@@ -73,7 +73,6 @@ export async function openResources(
     throw new RollcallError('config', `${problem} Remove the option, or the distribution section of the config.`)
   }
   const log = events.logFor()
-  for (const { message, ...fields } of config.warnings ?? []) log.warn(fields, message)
   const self = config.node ?? distribution?.self ?? findSelf(config, process.env)
   if (self === undefined) {
     const message = 'node: the name of this node is missing. Set it in the config, in ROLLCALL_NODE or in RELEASE_NODE.'
@@ -98,6 +97,8 @@ export async function openResources(
     driver: () => opened,
   }
   const { sources, controller } = await openSources(config, { ...shared, planState: saved, cookies: undefined })
+  // Only now, because a warning about a source that is refused would distract from the error.
+  for (const { message, ...fields } of config.warnings ?? []) log.warn(fields, message)
   const addressOf = (node: NodeName) => addressesIn(state.plan?.state ?? saved).get(node)
   let driver: Driver
   try {

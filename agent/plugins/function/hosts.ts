@@ -1,7 +1,7 @@
 // Applies the `hosts` of a discovery function's topology. The function applies them to the plans that it makes, but an
 // agent makes its own. Without this, anyone who may register could have it dial any host.
 //
-// A working cluster may have nodes outside these hosts. A list that lacks such a node is partial, and so removes nobody.
+// A working cluster may have nodes outside these hosts. A list that lacks one is partial, and so removes nobody.
 import type { Listing } from '../../../clients/typescript/client.ts'
 import { hostOutside } from '../../../core/model/allowlist.ts'
 import { type Member, memberNamed, type Observation } from '../../../core/model/member.ts'
