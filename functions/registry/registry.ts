@@ -250,7 +250,7 @@ function missingStore(path: string, stores: Stores): RollcallError {
   const lines = Object.keys(stores).map(
     (store) => `store: ${store}${LOCAL_STORE.test(store) ? ' (one instance only)' : ''}`,
   )
-  const advice = lines.length === 0 ? 'Pass stores, and set store to one of them.' : `Add one of: ${lines.join(', ')}.`
+  const advice = lines.length === 0 ? 'Pass stores, and set store to one of them.' : `Add ${lines.join(', or ')}.`
   return new RollcallError('config', `${path}: the registry has no store. ${advice}`)
 }
 

@@ -75,7 +75,7 @@ describe('an invalid command line ends with exit code 2 and a message on stderr'
     [['plan', '--connected', 'a@h,b'], /"b" in --connected.*app@10\.0\.0\.1/],
     [['plan', 'web', '--state', 'state.json'], /--state .*topology web/],
     [['serve', '--port', 'http'], /--port "http".*0 to 65535/],
-    [['serve', '--host', '0.0.0.0', '--port', '0'], /^(?=.*\bauth\b).*0\.0\.0\.0/],
+    [['serve', '--host', '0.0.0.0', '--port', '0'], /needs auth.*rollcall token/],
     [['token', '--verbs', 'write'], /verbs\[0\]: (?=.*"write").*read, plan or register/],
     [['agent'], /\.yaml: distribution: missing section.*mode: controller/],
   ]

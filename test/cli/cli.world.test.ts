@@ -40,7 +40,7 @@ const cwd = await directoryWith({ after }, FILES)
 /** Writes a config whose only source asks this DNS server. Returns the arguments that select it. */
 async function configAsking(server: string): Promise<string[]> {
   const dns = `{ query: gone.test, basename: a, server: "${server}" }`
-  await writeFile(join(cwd, 'dns.yaml'), `node: a@h\ntopologies: { web: { sources: [{ dns: ${dns} }] } }`)
+  await writeFile(join(cwd, 'dns.yaml'), `auth: local\nnode: a@h\ntopologies: { web: { sources: [{ dns: ${dns} }] } }`)
   return ['--config', 'dns.yaml']
 }
 
@@ -320,7 +320,7 @@ describe('a custom source', () => {
         ({ source, at: now(), outcome: 'complete', members: [{ node: 'a@h', status: 'up' }, { node: 'b@h', status: 'up' }] }),
     }`
     const [config, own] = [join(cwd, 'own.yaml'), join(cwd, 'own.ts')]
-    await writeFile(config, 'node: a@h\ntopologies: { web: { sources: [{ ./own.ts: {} }] } }\n')
+    await writeFile(config, 'auth: local\nnode: a@h\ntopologies: { web: { sources: [{ ./own.ts: {} }] } }\n')
     await writeFile(own, lists)
     const runOwn = (command: string) => runCli(['--config', config, command], { cwd: tmpdir() })
     const [looked, planned, served] = await Promise.all([runOwn('look'), runOwn('plan'), runOwn('serve')])

@@ -96,7 +96,7 @@ describe('the worker', () => {
     const topologies = { web: { sources: [{ registry: {} }] } }
     const worker = await start({ ROLLCALL_CONFIG: JSON.stringify({ topologies, auth: 'none' }) })
     assert.deepEqual(await refusal(await worker.fetch('/v1/topologies/web/members')), [503, 'config'])
-    await logged(worker, /store memory \(supported: durable-object\)/)
+    await logged(worker, /has no store\. Add store: durable-object\./)
   })
 
   it('has the same registry in every isolate, and wakes a waiting caller when a node registers through another one', async () => {

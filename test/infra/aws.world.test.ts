@@ -87,7 +87,7 @@ describe('the part of a rollcall.yaml that goes to Lambda', () => {
       [[DNS], /agnet/, `${AUTH}\nagnet: {}`],
       [['kubernetes: { service: app }'], /kubernetes/],
       [['dns: { query: "${QUERY}", basename: app }'], /variable.*QUERY|QUERY.*not set/],
-      [['registry: {}'], /^(?=.*dynamodb)(?=.*memory)/],
+      [['registry: {}'], /needs a store.*dynamodb/],
       [['registry: { store: dynamodb, table: "${OTHER}" }'], /\btable\b.*ROLLCALL_TABLE/, AUTH, { OTHER: 'x' }],
       [['registry: { store: dynamodb, table: t, region: eu-west-1 }'], /\bregion\b/],
       [[`static: { nodes: [${'node@host.example.com, '.repeat(200)}] }`], /3,?600/],
@@ -163,10 +163,10 @@ topologies: { web: { sources: [${sources.map((source) => `{ ${source} }`).join('
     'ec2: { basename: app, tags: { stage: null } }': /tag "stage"/,
   }
 
-  test('is refused if it is the only one, and gets a warning beside one that works', () => {
+  test('is refused, also beside one that works', () => {
     for (const [source, message] of Object.entries(obstacles)) {
       assert.throws(() => scheduled([source]), { code: 'config', message })
-      assert.match(String(scheduled([source, DNS]).warnings), message)
+      assert.throws(() => scheduled([DNS, source]), { code: 'config', message })
     }
     assert.throws(() => read(['ec2: { basename: app, tags: { stage: null } }']), /tag "stage"/)
     assert.throws(() => read([DNS.replace(' }', ', server: "https://a.test", caFile: ca.pem }')]), /ca\.pem/)
@@ -182,9 +182,8 @@ topologies: { web: { sources: [${sources.map((source) => `{ ${source} }`).join('
     assert.equal(read([DNS.replace(' }', ', server: "https://a.test", caFile: /etc/ca.pem }')]).warnings, undefined)
   })
 
-  test('is warned about together with boot, which nodes cannot call there', () => {
-    const { warnings } = scheduled([DNS, 'rancher: { basename: app }'], ', boot: boot@10.0.0.1')
-    assert.match(String(warnings), /rancher.*\bboot\b/)
+  test('is refused like boot, which nodes cannot call there', () => {
+    assert.throws(() => scheduled([DNS], ', boot: boot@10.0.0.1'), { code: 'config', message: /Remove boot/ })
   })
 })
 

@@ -70,7 +70,7 @@ const response = await app.fetch(new Request('http://localhost/v1/topologies/web
 const { members } = (await response.json()) as { members: unknown }
 
 // With the sources of the package: a static list and a registry.
-const both = { topologies: { web: { sources: [{ static: { nodes: ['app@10.0.0.1'] } }, { registry: {} }] } } }
+const both = { topologies: { web: { sources: [{ static: { nodes: ['app@10.0.0.1'] } }, { registry: { store: 'memory' } }] } } }
 const own = createApp({
   topologies: parseConfig(both, { file: 'functions.ts', env: {} }).topologies,
   auth: 'none',

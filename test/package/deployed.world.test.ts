@@ -69,7 +69,7 @@ it('the bundle of the AWS stack reads its parameters, queries each kind of sourc
     '10.0.0.1': { static: { nodes: ['${STATIC}'] } },
     '10.0.0.2': { dns: { ...dns, server: await serveNames(t, '10.0.0.2') } },
     '10.0.0.3': { dns: { ...dns, server: upstream.server } },
-    '10.0.0.4': { ec2: region },
+    '10.0.0.4': { ec2: { ...region, tags: {} } },
     '10.0.0.5': { cloudmap: { ...region, namespace: 'prod', service: 'web' } },
     '10.0.0.6': { registry: { store: 'dynamodb', table: TABLE, endpoint: moto.url } },
   }

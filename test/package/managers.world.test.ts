@@ -10,7 +10,7 @@ import { until } from '../support/until.ts'
 import { pack } from './installed.ts'
 import { createProject, initWorker, missingManagers, PACKAGE_MANAGERS, type Project } from './package-managers.ts'
 
-const CONFIG = 'topologies: { web: { sources: [{ static: { nodes: [app@127.0.0.1] } }] } }'
+const CONFIG = 'auth: local\ntopologies: { web: { sources: [{ static: { nodes: [app@127.0.0.1] } }] } }'
 
 const top = await temporaryDirectory()
 after(() => top.remove())

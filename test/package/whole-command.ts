@@ -19,6 +19,7 @@ export function checkWholeCommand(command: Command, surroundings: () => Surround
   /** Starts the function and returns its address. */
   async function serve(t: Parameters<typeof shell.start>[0]): Promise<string> {
     const config = await shell.write('function.yaml', {
+      auth: 'local',
       topologies: {
         listed: { sources: [{ static: { nodes: ['app@10.0.0.6'] } }] },
         file: { sources: [{ registry: {} }] },

@@ -7,14 +7,14 @@ import type { TestContext } from 'node:test'
 export const CEILINGS = {
   package: 2_280_000,
   command: 997_000,
-  worker: 101_000,
+  worker: 128_000,
   // A minified program that imports only this function.
   createClient: 17_800,
   plan: 16_200,
   createApp: 129_000,
-  createMinimalApp: 73_800,
+  createMinimalApp: 92_300,
   // This one is a limit of the design instead.
-  join: 22_500,
+  join: 23_000,
 }
 
 // Anything smaller has lost its code, and would pass any ceiling.

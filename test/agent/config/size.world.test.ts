@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { runCli, temporaryDirectory } from '../../support/cli-process.ts'
 
-const NODES = 'topologies:\n  web:\n    sources:\n      - static:\n          nodes:'
+const NODES = 'auth: local\ntopologies:\n  web:\n    sources:\n      - static:\n          nodes:'
 
 async function runInSmallHeap(t: TestContext, args: string[], files: Record<string, string>, heapMb = 512) {
   const directory = await temporaryDirectory(files)

@@ -280,6 +280,7 @@ suite('The postgres source beside a real PostgreSQL', { skip, timeout: 600_000 }
     const channel = newChannel()
     const { heard } = await joinLikeLibcluster(t, server.url, channel)
     const raw = {
+      auth: 'local',
       topologies: {
         web: { interval: '100ms', sources: [{ postgres: { url: server.url, channel, heartbeat: '100ms' } }] },
       },

@@ -66,8 +66,10 @@ check_values([{Key, Value} | Rest], Checked) ->
     try value(Key, Value) of
         Usable -> check_values(Rest, Checked#{Key => Usable})
     catch
-        invalid -> {error, io_lib:format("Invalid option ~s~ts. It must be ~s.", [Key, shown(Key, Value), form(Key)])};
-        {unknown, Inner} -> {error, ["Unknown key ", show(Inner), " in the register option. Its keys are ttl and meta."]}
+        invalid ->
+            {error, io_lib:format("Invalid option ~s~ts. It must be ~s.", [Key, shown(Key, Value), form(Key)])};
+        {unknown, Inner} ->
+            {error, ["Unknown key ", show(Inner), " in the register option. Its keys are ttl and meta."]}
     end.
 
 %% Values. Each function throws `invalid' for one that it cannot read.

@@ -43,7 +43,7 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
   })
 
   async function serveWeb(t: TestContext, source: object, policy: object = {}): Promise<string> {
-    const raw = { topologies: { web: { interval: '100ms', sources: [source], policy } } }
+    const raw = { auth: 'local', topologies: { web: { interval: '100ms', sources: [source], policy } } }
     const config = parseConfig(raw, { file: 'test', env: {} })
     const { url, close } = await serve({ config, log: createMemoryLog(), port: 0 })
     t.after(close)

@@ -169,7 +169,10 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     const mesh = await openControlledMesh({ otp: defaultRelease, epmd })
     const client = await compileClient(defaultRelease)
     const port = await freePort()
-    const config = { topologies: { web: { interval: '500ms', sources: [{ registry: { store: 'memory' } }] } } }
+    const config = {
+      auth: 'local',
+      topologies: { web: { interval: '500ms', sources: [{ registry: { store: 'memory' } }] } },
+    }
     const directory = await temporaryDirectory({ 'rollcall.yaml': JSON.stringify(config) })
     const serving = startCli(['serve', '--port', String(port)], { cwd: directory.path })
     t.after(async () => {

@@ -139,19 +139,19 @@ describe('gossip between three hosts', { skip: missingNamespaces() }, () => {
     assert.ok(!other.happenings.some((happening) => happening.at > at && happening.type === 'nodeup'))
   })
 
-  test('nodes with and without a secret ignore each other, and each says so', { timeout: 600_000 }, async (t) => {
+  test('nodes with different secrets ignore each other, and each says so', { timeout: 600_000 }, async (t) => {
     const network = createNetwork(3)
     t.after(() => network.remove())
-    const secrets = [{ secret: SECRET }, {}, { secret: SECRET }]
+    const secrets = [{ secret: SECRET }, { secret: 'another' }, { secret: SECRET }]
     const nodes = network.hosts.map((host, index) =>
       startNode(t, host, { gossip: { heartbeat: '250ms', ...secrets[index] } }),
     )
-    const [one, plain, other] = nodes
-    assert.ok(one && plain && other)
+    const [one, stranger, other] = nodes
+    assert.ok(one && stranger && other)
     await linkedAt([one], [other])
     const lines = await Promise.all(nodes.map(({ saw }) => saw('warning')))
-    for (const { message } of lines) assert.match(message ?? '', /with(out)? a secret/)
-    assert.ok(!plain.happenings.some(({ type }) => type === 'nodeup'))
+    for (const { message } of lines) assert.match(message ?? '', /another secret/)
+    assert.ok(!stranger.happenings.some(({ type }) => type === 'nodeup'))
   })
 })
 

@@ -48,7 +48,7 @@ function onNode({ directory, port }: HostOptions): Host {
   let program: Program | undefined
   return {
     async start() {
-      await writeFile(file, JSON.stringify(functionConfig('memory')))
+      await writeFile(file, JSON.stringify({ ...functionConfig('memory'), auth: 'local' }))
       const { promise: serving, resolve } = Promise.withResolvers<void>()
       const onLog = ({ msg }: Record<string, unknown>) => msg === 'serving' && resolve()
       program = startProgram(['--config', file, 'serve', '--port', String(port)], { onLog })

@@ -52,7 +52,8 @@ export async function openNameLab(t: TestContext, setup: Setup, family: 4 | 6) {
 
   /** Starts the discovery function or the controller. `more` has further options of the topology. */
   async function startCentral(source: object, more = {}) {
-    const topologies = { web: { sources: [source], ...more } }
+    // These tests are about names that are wrong although they are allowed.
+    const topologies = { web: { sources: [source], hosts: 'any', ...more } }
     if (setup !== 'controller') {
       return serviceOn(ROLLCALL_HOST, await cluster.serve(ROLLCALL_HOST, { topologies, auth: AUTH }))
     }

@@ -59,7 +59,7 @@ test('two JavaScript nodes that restart while their discovery function is down f
     await until('ada and bob to be linked', isLinked, { hint })
   }
 
-  const functionConfig = { topologies: { web: { interval: '200ms', sources: [{ static: { nodes } }] } } }
+  const functionConfig = { auth: 'local', topologies: { web: { interval: '200ms', sources: [{ static: { nodes } }] } } }
   const server = await start('function', functionConfig, ['serve', '--port', String(functionPort)])
   const first = await Promise.all([startMember('ada'), startMember('bob')])
   await untilLinked()
