@@ -142,7 +142,7 @@ describe('gossip between three hosts', { skip: missingNamespaces() }, () => {
   test('nodes with different secrets ignore each other, and each says so', { timeout: 600_000 }, async (t) => {
     const network = createNetwork(3)
     t.after(() => network.remove())
-    const secrets = [{ secret: SECRET }, { secret: 'another' }, { secret: SECRET }]
+    const secrets = [{ secret: SECRET }, { secret: 'Zq7-vX2k-9Lm4' }, { secret: SECRET }]
     const nodes = network.hosts.map((host, index) =>
       startNode(t, host, { gossip: { heartbeat: '250ms', ...secrets[index] } }),
     )
