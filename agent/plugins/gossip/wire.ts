@@ -29,9 +29,9 @@ const TAG_BYTES = 16
 const CIPHER = 'aes-256-gcm'
 
 /**
- * Creates rollcall's own format. A datagram is `rollcall`, a version, 1 (encrypted), and then a JSON body as a
- * nonce, the text in AES-256-GCM and its tag. The bytes before the nonce are the associated data. The key is HKDF-SHA256 (RFC 5869) of the
- * secret.
+ * Creates rollcall's own format. A datagram is `rollcall`, a version, 1 (encrypted), a nonce, the JSON body encrypted
+ * with AES-256-GCM, and its tag. The bytes before the nonce are the associated data. The key is HKDF-SHA256 (RFC 5869)
+ * of the secret.
  */
 export function createRollcallWire({ secret, cluster = '' }: { secret: string; cluster?: string | undefined }): Wire {
   const key = keyOf(secret)
