@@ -60,9 +60,7 @@ export function clientOptionsOf(options: JoinOptions): ClientOptions | undefined
   const url = trimmed(options.url)
   const token = trimmed(options.token)
   if (url === '' && token === '') return undefined
-  if (url === '') {
-    throw new RollcallError('config', 'Cannot join: token is set, but url is not. Pass both, or neither to run alone.')
-  }
+  if (url === '') throw invalid('url', undefined, 'url and token, or neither to run alone')
   if (!BASE_URL.test(url) || !URL.canParse(url)) {
     throw invalid('url', url, 'an http:// or https:// URL without credentials or query')
   }

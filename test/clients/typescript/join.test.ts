@@ -53,7 +53,7 @@ describe('the start of a service', () => {
   }
 
   it('rejects a token without a url, and does not show the token', async () => {
-    const message = /^(?!.*secret).*token is set, but url is not/
+    const message = /^(?!.*secret).*url is not set\. Pass url and token/
     await assert.rejects(join({ ...OPTIONS, url: ' ', token: 'secret' }), { code: 'config', message })
   })
 
