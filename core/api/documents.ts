@@ -117,6 +117,7 @@ export const healthDocumentSchema = z.object({
     z.array(z.object({ name: z.string(), status: z.enum(HEALTH_STATUSES), nodes: z.array(z.string()) })),
   ),
   expired: z.optional(z.array(z.string())),
+  lost: z.optional(z.array(z.object({ node: z.string(), address: memberSchema.shape.address, ageMs: z.number() }))),
 })
 
 const address = z.object({ host: z.string(), port: z.number() })

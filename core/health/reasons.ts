@@ -16,6 +16,7 @@ export interface HealthReason {
     | 'pair_apart'
     | 'not_joined'
     | 'not_synced'
+    | 'groups_merged'
     | 'not_listed'
     | 'delisted'
     | 'outside_hosts'
@@ -24,6 +25,7 @@ export interface HealthReason {
     | 'incomplete_list'
     | 'source_empty'
     | 'store_unavailable'
+    | 'registry_full'
     | 'lease_expired'
     | 'connected_without_lease'
     | UnknownCode
