@@ -3,7 +3,7 @@
 import type { RollcallError } from '../../core/common/error.ts'
 import type { Log, LogLevel } from '../../runtime/log.ts'
 import type { Bindings, RequestContext } from './context.ts'
-import { NOT_CONNECTED_STATUS } from './strict.ts'
+import { NOT_CONNECTED_STATUS } from './health-query.ts'
 import { corsHeaders, PREFLIGHT } from '../http/cors.ts'
 import { missingTokenHeader } from '../http/credentials.ts'
 import { problemReply, type Reply } from '../http/problem.ts'

@@ -19,7 +19,7 @@ import {
 import { parseMemberFilter } from './member-filter.ts'
 import { wantsText } from './middleware.ts'
 import type { RegistryApp } from './registry-app.ts'
-import { NOT_CONNECTED_STATUS, parseExpectedMembers, parseStrict, refuseMistypedKeys } from './strict.ts'
+import { NOT_CONNECTED_STATUS, parseExpectedMembers, parseStrict, refuseMistypedKeys } from './health-query.ts'
 
 /** The parts of the app that these routes use. */
 interface ReadParts {
