@@ -39,7 +39,7 @@ export const statusPage: Route = async (caches, { request: { url }, authorizatio
     // A Worker forwards both calls below to the topology's Durable Object, and each is billed like a node's renewal.
     if (registry?.options.store === 'durable-object') objectRequests += 2
     // Each may wait for the sources.
-    const [members, judged] = await Promise.all([get(`${path}/members?times=true`), get(`${path}/health`)])
+    const [members, judged] = await Promise.all([get(`${path}/members?times=true`), get(`${path}/health?strict=false`)])
     const body = (await members.json()) as MembersDocument & { code?: string; detail: string }
     const health = judged.ok ? ((await judged.json()) as HealthDocument) : undefined
     statuses.add(health?.status ?? 'unknown')
