@@ -73,6 +73,20 @@ export function mergeMembers(lists: readonly (readonly Member[])[]): Member[] {
   return [...merged.values()].sort(byName)
 }
 
+/**
+ * Keeps the first `max` members that are not leaving, and as many that are. A deploy lists the old nodes as leaving for
+ * a while, and they must not displace the new ones. `isTruncated` is about the former only.
+ */
+export function limitMembers(
+  all: readonly Member[],
+  max: number,
+): { members: readonly Member[]; isTruncated: boolean } {
+  if (all.length <= max) return { members: all, isTruncated: false }
+  const counts = { up: 0, leaving: 0 }
+  const members = all.filter((member) => ++counts[member?.status === 'leaving' ? 'leaving' : 'up'] <= max)
+  return { members, isTruncated: counts.up > max }
+}
+
 /** Compares two members by name, for sorting. The names must differ. */
 export function byName(a: Member, b: Member): number {
   return a.node < b.node ? -1 : 1

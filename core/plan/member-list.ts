@@ -1,6 +1,6 @@
 // Keeps a source's member list: which nodes it lists, which it has stopped listing, and each node's id, address and leaving status.
 import { excerpt } from '../common/excerpt.ts'
-import type { Member, MemberUpdate } from '../model/member.ts'
+import { limitMembers, type Member, type MemberUpdate } from '../model/member.ts'
 import { matchesMeshTarget, type MeshShape } from '../model/mesh-shape.ts'
 import { isNodeName, type NodeName } from '../model/node-name.ts'
 import { diffMembers } from './diff.ts'
@@ -47,7 +47,7 @@ export function addUnknownMembers(
   const { emit, newlyListed, clock, policy } = context
   const known = new Set(source.listed)
   source.details = { ...source.details }
-  for (const member of members.slice(0, policy.maxMembers)) {
+  for (const member of limitMembers(members, policy.maxMembers).members) {
     const node = member?.node
     if (!isNodeName(node) || known.has(node) || Object.hasOwn(source.missing, node)) continue
     source.missing[node] = { namedClock: clock, ...NO_MISSES }
@@ -65,10 +65,11 @@ export function applyUpdates(source: SourceState, updates: readonly MemberUpdate
   const newer = updates.filter(({ at, member }) => at >= (source.answeredAt ?? -Infinity) && isNodeName(member?.node))
   if (newer.length === 0) return
   const listed = new Set(source.listed)
+  const maxListed = context.policy.maxMembers + Object.keys(source.leavingClocks).length
   source.details = { ...source.details }
   for (const { member } of newer) {
     const isListed = listed.has(member.node)
-    if (!isListed && listed.size >= context.policy.maxMembers) continue
+    if (!isListed && listed.size >= maxListed) continue
     updateDetails(source, member, context)
     if (!isListed) markListed(source, member.node, context)
     listed.add(member.node)

@@ -1,7 +1,7 @@
 // The first step of a plan: applies a source's observations to what the state remembers about that source. Nothing is disconnected here.
 // This step only counts for how long each node has been missing, and disconnect.ts decides from that count. The count grows only with a
 // response that is complete, newer than the last one (response-age.ts) and not suspect (suspect.ts).
-import type { Member, Observation } from '../model/member.ts'
+import { limitMembers, type Member, type Observation } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
 import { upstreamErrorOf } from '../model/notice.ts'
 import { addUnknownMembers, replaceMembers } from './member-list.ts'
@@ -61,7 +61,7 @@ function applySuccess(source: SourceState, observation: SuccessfulObservation, c
   if (error !== undefined && error.code !== source.error?.code)
     context.emit('source_failed', `source failed (${error.code}): ${error.message}`)
 
-  const { members, isComplete } = limitMembers(source, observation, context)
+  const { members, isComplete } = truncate(source, observation, context)
   replaceMembers(source, members, { ...context, isComplete, isCopy: age.kind === 'copy' })
   // Partial responses are checked too. By the next complete one, a node that was listed again may have stopped and been forgotten.
   const suspicion = whySuspect(source, observation, { ...context, periodMs })
@@ -76,16 +76,16 @@ function applySuccess(source: SourceState, observation: SuccessfulObservation, c
 }
 
 /** Truncates a response at `maxMembers`. A truncated response is not complete. */
-function limitMembers(
+function truncate(
   source: SourceState,
   { members, outcome }: SuccessfulObservation,
   { policy: { maxMembers }, emit }: ObserveContext,
 ): { members: readonly Member[]; isComplete: boolean } {
-  if (!(members.length > maxMembers)) return { members, isComplete: outcome === 'complete' }
-  if (source.outcome !== 'partial') {
+  const { members: kept, isTruncated } = limitMembers(members, maxMembers)
+  if (isTruncated && source.outcome !== 'partial') {
     emit('members_skipped', `source listed ${members.length} members; ignoring those beyond maxMembers (${maxMembers})`)
   }
-  return { members: members.slice(0, maxMembers), isComplete: false }
+  return { members: kept, isComplete: outcome === 'complete' && !isTruncated }
 }
 
 /** Stores whether the response is suspect, with the source's own notices, and reports a change of trust. */

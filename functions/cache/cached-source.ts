@@ -7,6 +7,7 @@
 import type { SourceConfig, TopologyConfig } from '../../core/config/config.ts'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import {
+  limitMembers,
   type Member,
   type MemberUpdate,
   memberNamed,
@@ -292,6 +293,8 @@ function loaderOf(
 function bounded(observation: Observation, maxMembers: number): Observation {
   if (observation.outcome === 'failed' || observation.members.length <= maxMembers) return observation
   const { members, source, at } = observation
+  const { members: kept, isTruncated } = limitMembers(mergeMembers([members]), maxMembers)
+  if (!isTruncated) return { ...observation, members: [...kept] }
   const reason = `it listed ${members.length} members, more than maxMembers ${maxMembers}`
-  return { source, at, outcome: 'partial', members: mergeMembers([members]).slice(0, maxMembers), reason }
+  return { source, at, outcome: 'partial', members: [...kept], reason }
 }
