@@ -120,6 +120,9 @@ export const healthDocumentSchema = z.object({
   lost: z.optional(z.array(z.object({ node: z.string(), address: memberSchema.shape.address, ageMs: z.number() }))),
 })
 
+/** The response to `DELETE /v1/topologies/{t}/lost`: the nodes that are no longer lost. */
+export const acknowledgedDocumentSchema = z.object({ acknowledged: z.array(z.string()) })
+
 const address = z.object({ host: z.string(), port: z.number() })
 
 /** The response to `POST /v1/topologies/{t}/plan`: a `Plan`. */

@@ -52,6 +52,8 @@ export interface Lease {
   readonly member: Member & { readonly id: string }
   /** When this incarnation registered, in ms since the Unix epoch. A stored lease may lack it. */
   readonly since?: number | undefined
+  /** When this name first registered, if that was before `since`. Read it with {@link firstAtOf}. */
+  readonly firstAt?: number | undefined
   readonly ttlMs: number
   /** When the lease expires, on the registry's clock at the time of the write: see {@link RegistryClock}. */
   readonly expiresAt: number
@@ -59,6 +61,10 @@ export interface Lease {
   readonly extendedMs: number
   /** The node has deregistered. Others see it as `leaving` until `expiresAt`, which deregistration extends by one TTL. */
   readonly left?: true
+  /** An instance has confirmed that the lease has expired without a leave: see losses.ts. */
+  readonly lost?: true | undefined
+  /** The member that has replaced this lost node, once that member has left. */
+  readonly replacedBy?: { readonly node: NodeName; readonly firstAt: number } | undefined
   /** The last report of this incarnation. It is not part of `member`, so it changes no list and no revision. */
   readonly report?: StoredReport | undefined
   /** As in the last claim. */
@@ -107,6 +113,9 @@ export interface LeaseChange {
 /** Whether the list of registered nodes is complete. */
 export type RegistryOutcome = { outcome: 'complete'; reason?: string } | { outcome: 'partial'; reason: string }
 
+/** For how long a lease that has expired without a leave is kept, and counts as a loss, in ms. */
+export const LOSS_MS = 3_600_000
+
 /** Creates the clock of a new store. */
 export function startClock(now: number): RegistryClock {
   return { since: now, lastWriteAt: now, extendedMs: 0 }
@@ -138,7 +147,10 @@ export function claim(given: Claim, current: Lease | undefined, at: RegistryInst
   const keepsHolder = holder && (isReplaced || (isKnownDuplicate && (holder.hasPeers || !own.hasPeers)))
   const content = held && keepsHolder ? held : contentOf(given, held, { now: at.now, ttlMs })
   const clock = advance(at)
-  const lease = withClaimants({ ...content, ttlMs, expiresAt: at.now + ttlMs, extendedMs: clock.extendedMs }, claimants)
+  const times = { ttlMs, expiresAt: at.now + ttlMs, extendedMs: clock.extendedMs }
+  const firstAt = current && !isDeletable(current, at) ? firstAtOf(current) : at.now
+  const isFirst = firstAt === firstAtOf(content)
+  const lease = withClaimants({ ...content, ...times, ...(!isFirst && { firstAt }) }, claimants)
   return { ttlMs, write: { lease, clock }, ...(duplicate && { duplicate }) }
 }
 
@@ -185,6 +197,16 @@ function contentOf(
   }
 }
 
+/** When a name first registered, in ms since the Unix epoch. A restart or an expired lease does not change that. */
+export function firstAtOf({ firstAt, since }: Pick<Lease, 'firstAt' | 'since'>): number {
+  return firstAt ?? since ?? 0
+}
+
+/** When the holder of a lease last renewed it, in ms since the Unix epoch. */
+export function renewedAt({ expiresAt, ttlMs }: Lease): number {
+  return expiresAt - ttlMs
+}
+
 /** The ids that may be running under a lease's name, oldest first. */
 export function claimantsOf(lease: Lease | undefined, now: number): Claimant[] {
   if (lease === undefined || lease.left) return []
@@ -220,7 +242,12 @@ export function release(
   current: Lease | undefined,
   at: RegistryInstant,
 ): LeaseChange {
-  if (current === undefined || remainingMs(current, at) <= 0) return { ttlMs: at.ttlMs }
+  if (current === undefined) return { ttlMs: at.ttlMs }
+  if (remainingMs(current, at) <= 0) {
+    // A node that was frozen or cut off can still leave, and is then no longer lost.
+    const endsLoss = current.member.id === id && canBeLost(current)
+    return { ttlMs: at.ttlMs, ...(endsLoss && { write: { lease: endLoss(current), clock: at.clock } }) }
+  }
   const remaining = withoutDuplicate(id, current, at.now)
   if (remaining !== undefined) return { ttlMs: current.ttlMs, write: { lease: remaining, clock: advance(at) } }
   if (current.member.id !== id) {
@@ -236,6 +263,16 @@ export function release(
   }
 }
 
+/** Whether the expiry of a lease is a loss. A gateway is not a member, and a node that is leaving has said so. */
+export function canBeLost({ member, gateway }: Lease): boolean {
+  return member.status === 'up' && !gateway
+}
+
+/** Turns the lease of a lost node into a tombstone that has expired, which a store then deletes. */
+export function endLoss(lease: Lease): Lease {
+  return { ...lease, member: { ...lease.member, status: 'leaving' }, left: true }
+}
+
 /** The lease after one of several running nodes has left. A tombstone would take the others out of the cluster. */
 function withoutDuplicate(id: string, current: Lease, now: number): Lease | undefined {
   const claimants = claimantsOf(current, now)
@@ -247,7 +284,8 @@ function withoutDuplicate(id: string, current: Lease, now: number): Lease | unde
   // After a plain restart, the older ids have stopped.
   if (!isDuplicate && successor !== claimants.at(-1)) return undefined
   const member = { ...current.member, status: 'up' as const, id: successor.id }
-  return withClaimants({ ...current, member, since: now, report: undefined, connectionless: undefined }, others)
+  const times = { since: now, firstAt: firstAtOf(current) }
+  return withClaimants({ ...current, member, ...times, report: undefined, connectionless: undefined }, others)
 }
 
 /**
@@ -276,7 +314,10 @@ export function listedMemberOf(lease: Lease | undefined): Member | undefined {
 export function outcomeAt(at: RegistryInstant): RegistryOutcome {
   const { clock, now, ttlMs } = at
   if (now - clock.since < ttlMs) {
-    return { outcome: 'partial', reason: 'the registry is new, and knows all nodes only after one lease TTL' }
+    return {
+      outcome: 'partial',
+      reason: 'the registry has just started or resumed, and knows all nodes only after one lease TTL',
+    }
   }
   if (isIdle(at)) return { outcome: 'partial', reason: 'no node has renewed its lease for half a TTL' }
   return { outcome: 'complete' }
@@ -299,9 +340,14 @@ export function isClockDue(stored: RegistryClock | undefined, clock: RegistryClo
   return Math.abs(clock.lastWriteAt - stored.lastWriteAt) >= ttlMs / 10
 }
 
-/** Whether a store may delete the lease. It expired at least one TTL ago, so it has also expired for an instance whose clock is behind. */
+/** Whether a store may delete the lease. It waits one more TTL, for the instances whose clock is behind. */
 export function isDeletable(lease: Lease, at: RegistryInstant): boolean {
-  return remainingMs(lease, at) <= -at.ttlMs
+  return remainingMs(lease, at) + keptMs(lease) <= -at.ttlMs
+}
+
+/** For how long a lease is still needed after it has expired, in ms. */
+export function keptMs(lease: Lease): number {
+  return canBeLost(lease) ? LOSS_MS : 0
 }
 
 /** Returns the clock after a write at `now`. */

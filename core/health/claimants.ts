@@ -55,6 +55,11 @@ export function areComparable(first: string, second: string): boolean {
   return JOB_ID.exec(first)?.[1] === JOB_ID.exec(second)?.[1]
 }
 
+/** Whether an id is that of `cron.sh`, which cannot leave. */
+export function isCronScript(id: string): boolean {
+  return JOB_ID.exec(id)?.[1]?.startsWith('cron') ?? false
+}
+
 /** Records a registration among the claimants, which are sorted oldest first. */
 export function addClaim(before: readonly Claimant[], own: Claimant, isReplaced: boolean): Claimant[] {
   const comparable = before.filter(({ id }) => areComparable(id, own.id))

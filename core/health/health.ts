@@ -36,6 +36,16 @@ export interface Health {
   readonly groups?: readonly GroupHealth[] | undefined
   /** The nodes that have lost their lease without a leave, if there are any: see registry.ts. */
   readonly expired?: readonly NodeName[] | undefined
+  /** Up to `MAX_DETAILED_MEMBERS` lost nodes. After an outage it also has those that may yet return. */
+  readonly lost?: readonly LostNode[] | undefined
+}
+
+/** A node whose lease has expired without a leave, and that nobody has replaced: see core/api/losses.ts. */
+export interface LostNode {
+  readonly node: NodeName
+  readonly address?: Member['address'] | undefined
+  /** The time since its last renewal. */
+  readonly ageMs: number
 }
 
 /** The health of the members that share a basename. */
@@ -113,13 +123,20 @@ export function deriveHealth(input: HealthInput): Health {
   }
 }
 
-/** The health for a caller that expects at least this many members to be up. Fewer are not a known fault. */
+/**
+ * The health for a caller that expects at least this many members to be up in one cluster: with `groupBy`, in the
+ * largest group. Fewer are not a known fault.
+ */
 export function withExpectedMembers(health: Health, expected: number): Health {
-  const count = health.members.filter(({ status }) => status !== 'leaving').length
+  const up = health.members.filter(({ status }) => status !== 'leaving').length
+  const sizes = health.groups?.map(({ nodes }) => nodes.length) ?? []
+  // Services are in no group.
+  const count = Math.max(up - sizes.reduce((sum, size) => sum + size, 0), ...sizes)
   if (count >= expected) return health
   const { expired: nodes = [] } = health
   const cause = nodes.length > 0 ? ` Expired without having left: ${listNames(nodes)}.` : ''
-  const message = `Too few members are up: expected ${expected}, got ${count}.${cause}`
+  const where = count < up ? ' in the largest group' : ''
+  const message = `Too few members are up${where}: expected ${expected}, got ${count}.${cause}`
   const reasons = [...health.reasons, { code: 'too_few_members' as const, message, nodes }]
   return health.status === 'connected' ? { ...health, status: 'unknown', message, reasons } : { ...health, reasons }
 }

@@ -3,10 +3,26 @@ import { listNames } from '../common/excerpt.ts'
 import type { NodeName } from '../model/node-name.ts'
 import { findDelisted, withRemarks } from './delisted.ts'
 import type { HealthInput } from './evidence.ts'
-import type { Health } from './health.ts'
+import { type Health, type LostNode, MAX_DETAILED_MEMBERS } from './health.ts'
 import type { HealthReason } from './reasons.ts'
 
+/** A lost node, with what decides whether its loss is a fault. */
+export interface OpenLoss extends LostNode {
+  /** False while an outage of the function or its store can explain the expiry. */
+  readonly isConfirmed: boolean
+  /** False if the node has no way to leave, so that a scale-down looks the same. */
+  readonly canLeave: boolean
+}
+
+/** The nodes that have lost their lease. */
+export interface ExpiredNodes {
+  readonly lost: readonly OpenLoss[]
+  /** Further names, of which nothing else is known. */
+  readonly unstored: readonly NodeName[]
+}
+
 const EXPIRED = 'Such a node has died, or cannot reach the function.'
+const ACKNOWLEDGE = 'Restart or replace it. If it is gone permanently, run rollcall acknowledge.'
 // The peers of a node that hangs or has lost its host keep their connection for `net_ticktime`.
 const CONNECTED =
   'If that lasts for minutes, stop such a node, or check its token and that it can reach the function. rollcall disconnects it only with policy.disconnect: absent.'
@@ -23,23 +39,47 @@ export function withStoreFailure(health: Health, failure: string | undefined): H
   return { ...health, status: 'unknown', message, reasons: [reason, ...health.reasons] }
 }
 
+/** The health while the registry refuses nodes for lack of room, with this message. */
+export function withRefusal(health: Health, refusal: string | undefined): Health {
+  if (refusal === undefined) return health
+  const message = `A running node was refused, so it has no peers. ${refusal}`
+  return withFaults(health, [{ code: 'registry_full', message, nodes: [] }])
+}
+
 /**
- * Names the nodes that are no longer members because they have lost their lease: those in `recent`, and those that
- * members are still connected to. The status stays, because the cluster may be meant to go on without them.
+ * Names the nodes that are no longer members because they have lost their lease, including those that members are still
+ * connected to. A confirmed loss is a fault, unless an orderly scale-down would look the same.
  */
-export function withExpiredNodes(health: Health, recent: readonly NodeName[], input: HealthInput): Health {
+export function withExpiredNodes(health: Health, { lost: all, unstored }: ExpiredNodes, input: HealthInput): Health {
   const delisted = new Set(findDelisted(health, input))
-  const candidates = new Set([...recent, ...delisted])
-  if (candidates.size === 0) return health
+  if (all.length + unstored.length + delisted.size === 0) return health
+  // Another source may list such a node, and the reports then show whether it runs.
   const members = new Set(health.members.map(({ node }) => node))
-  const expired = [...candidates].filter((node) => !members.has(node)).sort()
-  if (expired.length === 0) return health
-  return { ...withRemarks(health, describeExpired(expired, delisted)), expired }
+  const lost = all.filter(({ node }) => !members.has(node)).sort((a, b) => (a.node < b.node ? -1 : 1))
+  const confirmed = lost.filter(({ isConfirmed }) => isConfirmed)
+  const names = new Set([...confirmed.map(({ node }) => node), ...unstored, ...delisted])
+  const expired = [...names].filter((node) => !members.has(node)).sort()
+  const faulty = new Set(confirmed.flatMap(({ node, canLeave }) => (canLeave && input.minPeers !== 0 ? node : [])))
+  const { faults = [], remarks = [] } = Object.groupBy(expired, (node) => (faulty.has(node) ? 'faults' : 'remarks'))
+  const faultReasons = describeExpired(faults, delisted).map(withAcknowledgeAdvice)
+  const details = lost.slice(0, MAX_DETAILED_MEMBERS).map(({ node, address, ageMs }) => ({ node, address, ageMs }))
+  return {
+    ...withRemarks(withFaults(health, faultReasons), describeExpired(remarks, delisted)),
+    ...(expired.length > 0 && { expired }),
+    ...(details.length > 0 && { lost: details }),
+  }
+}
+
+/** Puts these faults before all other reasons. */
+function withFaults(health: Health, faults: readonly HealthReason[]): Health {
+  const [first] = faults
+  if (first === undefined) return health
+  return { ...health, status: 'degraded', message: first.message, reasons: [...faults, ...health.reasons] }
 }
 
 function describeExpired(expired: readonly NodeName[], delisted: ReadonlySet<NodeName>): HealthReason[] {
   const { connected = [], gone = [] } = Object.groupBy(expired, (node) => (delisted.has(node) ? 'connected' : 'gone'))
-  return [
+  const reasons: HealthReason[] = [
     { code: 'lease_expired', message: `Expired without having left: ${listNames(gone)}. ${EXPIRED}`, nodes: gone },
     {
       code: 'connected_without_lease',
@@ -47,4 +87,9 @@ function describeExpired(expired: readonly NodeName[], delisted: ReadonlySet<Nod
       nodes: connected,
     },
   ]
+  return reasons.filter(({ nodes }) => nodes.length > 0)
+}
+
+function withAcknowledgeAdvice(reason: HealthReason): HealthReason {
+  return { ...reason, message: `${reason.message} ${ACKNOWLEDGE}` }
 }

@@ -46,7 +46,10 @@ export const LIMITS = {
     `A long one is truncated to ${MAX_MISSING} entries in missing, ${MAX_DISCONNECT_REASONS} entries in disconnects,`,
     `and ${MAX_TEXT_LENGTH} characters in version and in each code.`,
   ),
-  health: `Above ${MAX_DETAILED_MEMBERS} members, the response omits missing and disconnects from each member's report.`,
+  health: paragraph(
+    `Above ${MAX_DETAILED_MEMBERS} members, the response omits missing and disconnects from each member's report.`,
+    `lost has at most ${MAX_DETAILED_MEMBERS} nodes.`,
+  ),
 } as const
 
 function paragraph(...lines: string[]): string {

@@ -3,6 +3,7 @@ import * as z from 'zod/mini'
 import { nodeNameSchema } from '../../core/model/member-schema.ts'
 import { NODE_NAME } from '../../core/model/node-name.ts'
 import {
+  acknowledgedDocumentSchema,
   healthDocumentSchema,
   listedMemberSchema,
   membersDocumentSchema,
@@ -46,6 +47,7 @@ export function componentSchemas(): Record<string, object> {
     Member: schema(listedMemberSchema),
     Members: schema(membersDocumentSchema),
     Health: schema(healthDocumentSchema),
+    Acknowledged: schema(acknowledgedDocumentSchema),
     Report: schema(reportSchema),
     PlanRequest: withReport(withState(schema(planRequestSchema))),
     Plan: schema(planDocumentSchema),

@@ -97,10 +97,11 @@ export function createRegistryApp(options: RegistryAppParts) {
     addRoutes({ addRoute, inTopology, ...given }: RouteParts): void {
       const changeLogs = new Map([...registries.keys()].map((topology) => [topology, createChangeLog()]))
       const parts = { registries, changeLogs, context, sockets, ...given }
-      const { register, leave } = createRegistryRoutes(parts)
+      const { register, leave, acknowledge } = createRegistryRoutes(parts)
       addRoute('GET', `${MEMBER_ROUTE}/live`, inTopology('register', createLiveRoute(parts)))
       addRoute('PUT', MEMBER_ROUTE, inTopology('register', register))
       addRoute('DELETE', MEMBER_ROUTE, inTopology('register', leave))
+      addRoute('DELETE', '/v1/topologies/:topology/lost', inTopology('register', acknowledge))
     },
   }
 }

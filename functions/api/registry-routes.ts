@@ -4,6 +4,7 @@ import * as z from 'zod/mini'
 import type { Claim } from '../../core/api/lease.ts'
 import { MAX_REGISTRATION_BYTES } from '../../core/api/limits.ts'
 import { LIVE_HEADER } from '../../core/api/live.ts'
+import { matches } from '../../core/common/glob.ts'
 import { memberSchema } from '../../core/model/member-schema.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import {
@@ -84,7 +85,7 @@ const BODY = {
   schema: registrationSchema,
 }
 
-/** Creates the routes that nodes use to register, to renew their lease and to leave. */
+/** Creates the routes that nodes use to register, to renew their lease and to leave, and the one for lost nodes. */
 export function createRegistryRoutes(parts: RegistryParts) {
   const { changeLogs, sockets, refreshed, current, enqueue, counters } = parts
   const { now, log } = parts.context
@@ -95,9 +96,13 @@ export function createRegistryRoutes(parts: RegistryParts) {
       if (update !== undefined) cache.put(source, update)
       return grant
     })
-    const grant = await waitAtMost(DEADLINE_MS, cached)
-    if (grant !== undefined) return grant
-    cached.catch((err: unknown) => log.error({ topology: cache.topology, err }, 'registry write failed'))
+    return await withinDeadline(cache, cached)
+  }
+
+  async function withinDeadline<Result extends object>(cache: TopologyCache, write: Promise<Result>): Promise<Result> {
+    const result = await waitAtMost(DEADLINE_MS, write)
+    if (result !== undefined) return result
+    write.catch((err: unknown) => log.error({ topology: cache.topology, err }, 'registry write failed'))
     throw problem('store_unavailable', `The registry's store did not respond within ${DEADLINE_MS} ms. See the log.`)
   }
 
@@ -167,6 +172,17 @@ export function createRegistryRoutes(parts: RegistryParts) {
         const id = idParam(c)
         return { write: (registry) => registry.release({ node, id }) }
       }),
+
+    /** A token ends only the losses of the nodes that it could register. */
+    acknowledge: async (_c: RequestContext, { caller, cache }: Authorized): Promise<Reply> => {
+      const writing = registryOf(cache, parts).acknowledge((node) => matches(caller.nodes, node))
+      const acknowledged = await withinDeadline(cache, writing)
+      for (const node of acknowledged) {
+        const fields = { topology: cache.topology, node, token: caller.name, type: 'node_acknowledged' }
+        log.info(fields, `the loss of ${node} was acknowledged`)
+      }
+      return ok(JSON.stringify({ acknowledged }), UNCACHED)
+    },
   }
 }
 

@@ -2,9 +2,10 @@
 // here. The monitor queries no source or store, and no plan depends on a report.
 import { withDelistedNodes } from '../../core/health/delisted.ts'
 import { deriveGroupedHealth } from '../../core/health/groups.ts'
+import { deriveGroupHealth } from '../../core/health/one-group.ts'
 import { type Health, deriveHealth } from '../../core/health/health.ts'
-import { withExpiredNodes, withStoreFailure } from '../../core/health/registry.ts'
-import type { NodeName } from '../../core/model/node-name.ts'
+import { withExpiredNodes, withRefusal, withStoreFailure } from '../../core/health/registry.ts'
+import { basenameOf, type NodeName } from '../../core/model/node-name.ts'
 import type { Log } from '../../runtime/log.ts'
 import { waitAtMost } from '../../runtime/with-timeout.ts'
 import { DEADLINE_MS } from '../cache/deadline.ts'
@@ -18,6 +19,8 @@ import { createPlanReports, type PlanReports, readReport } from './reports.ts'
 /** What an app does with the health of its topologies. */
 export interface HealthMonitor {
   of(cache: TopologyCache): Health
+  /** The health of one group of a topology with `groupBy`. */
+  ofGroup(cache: TopologyCache, group: string): Health
   /** Keeps the `report` of a plan request, if it has a valid one. */
   keep(cache: TopologyCache, node: NodeName, report: unknown): void
   /** Derives the health every few seconds at most, so that the log needs no reader. */
@@ -53,13 +56,15 @@ export function createHealthMonitor({ registryOf, now, log, warns, saved }: Moni
     return reports
   }
 
-  function judge(cache: TopologyCache): Health {
+  function judge(cache: TopologyCache, group?: string): Health {
     const registry = registryOf(cache)
     const input = healthInputOf(cache, { registry, kept: reportsOf(cache) }, now())
     const derive = cache.config.groupBy ? deriveGroupedHealth : deriveHealth
-    const health = derive(input)
+    const health = group === undefined ? derive(input) : deriveGroupHealth(input, group)
     if (registry === undefined) return withDelistedNodes(health, input)
-    return withExpiredNodes(withStoreFailure(health, registry.writeFailure()), registry.recentlyExpired(), input)
+    const expired = registry.expired((node) => group === undefined || basenameOf(node) === group)
+    const withLosses = withExpiredNodes(health, expired, input)
+    return withStoreFailure(withRefusal(withLosses, registry.refusal()), registry.writeFailure())
   }
 
   function of(cache: TopologyCache): Health {
@@ -79,6 +84,7 @@ export function createHealthMonitor({ registryOf, now, log, warns, saved }: Moni
 
   return {
     of,
+    ofGroup: judge,
 
     keep(cache, node, given) {
       const report = readReport(given, { topology: cache.topology, node }, log)

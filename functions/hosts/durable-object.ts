@@ -120,12 +120,12 @@ export class RegistryObject {
 
   async alarm(): Promise<void> {
     const { storage } = this.#state
-    const { deleted, at } = await sweep(storage, Date.now())
+    const { expired, at } = await sweep(storage, Date.now())
     const expiries = this.#openLeaseLog?.().expiries
     if (expiries === undefined || at === undefined) return
     // If all nodes have died, no request may have noticed it. But an alarm also runs right after an outage.
-    for (const lease of deleted) expiries.notice(lease, at)
-    expiries.settle(deleted, at)
+    for (const lease of expired) expiries.notice(lease, at)
+    expiries.settle(expired, at)
     if (expiries.hasPending()) await scheduleAlarm(storage, at.now + at.ttlMs)
   }
 }

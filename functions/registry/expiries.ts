@@ -3,9 +3,16 @@
 // An expiry is *confirmed* at once while other nodes renew. Otherwise it is *pending*: after an outage of the function
 // or its store every lease has expired, although the nodes run. They get one TTL to return with the same id.
 //
-// Nothing is written when a lease expires, but a store keeps it for another TTL. Each instance that reads it meanwhile
-// confirms it at most once.
-import { isIdle, type Lease, outcomeAt, type RegistryInstant, remainingMs } from '../../core/api/lease.ts'
+// Each instance that reads an expired lease confirms it at most once, until lost-nodes.ts has recorded that in the store.
+import {
+  canBeLost,
+  isIdle,
+  type Lease,
+  LOSS_MS,
+  outcomeAt,
+  type RegistryInstant,
+  remainingMs,
+} from '../../core/api/lease.ts'
 import type { SavedState } from '../cache/saved-state.ts'
 
 /** One expired lease, as plain JSON. */
@@ -25,8 +32,9 @@ export interface Expiries {
   /** Confirms the pending expiries that are due, and forgets old ones. Call it after each read of the store. */
   settle(stored: readonly Lease[], at: RegistryInstant, writeFailedAt?: number): void
   hasPending(): boolean
-  /** The nodes whose expiry was confirmed in the last five minutes, and that have not returned. */
-  recent(): string[]
+  isPending(node: string): boolean
+  /** The nodes whose expiry was confirmed in the last five minutes, but whose lease is no longer stored. */
+  unstored(): string[]
 }
 
 /** The options of {@link createExpiries}. */
@@ -39,7 +47,7 @@ export interface ExpiriesOptions {
 
 // As long as the documented monitor takes to alert.
 const RECENT_MS = 300_000
-// A Durable Object's alarm deletes an expired lease within five TTLs.
+// A Durable Object's alarm deletes a lease within five TTLs of the end of its loss.
 const SAVED_TTLS = 6
 // After this many TTLs, a node may have returned and left again at other instances, while this one was frozen.
 const TRACEABLE_TTLS = 3
@@ -50,13 +58,19 @@ export function createExpiries({ now, saved, confirmed }: ExpiriesOptions): Expi
   // An alarm may save some between the start of an app and its first request.
   let restored: Map<string, Expiry> | undefined
   const known = () => (restored ??= restore(saved))
+  let storedNodes = new Set<string>()
   const ageOf = (time: number) => Math.abs(now() - time)
 
   function enter(node: string, next: Expiry): void {
     known().set(node, next)
     if (next.phase === 'returned') return saved?.set(KEY + node, undefined, 0)
     // The stored format has only `expiresAt` for a confirmed expiry.
-    saved?.set(KEY + node, next.phase === 'confirmed' ? next.expiresAt : next, SAVED_TTLS * next.ttlMs)
+    saved?.set(KEY + node, next.phase === 'confirmed' ? next.expiresAt : next, LOSS_MS + SAVED_TTLS * next.ttlMs)
+  }
+
+  /** The store has the outcome. */
+  function forget(node: string): void {
+    if (known().delete(node)) saved?.set(KEY + node, undefined, 0)
   }
 
   function confirm(node: string, expiry: Expiry, isAlone: boolean): void {
@@ -75,10 +89,10 @@ export function createExpiries({ now, saved, confirmed }: ExpiriesOptions): Expi
   return {
     notice(lease, at) {
       const { member, expiresAt, ttlMs } = lease
-      const { node, id, status } = member
-      // A gateway is not a member, so the cluster has lost nothing.
-      if (status === 'leaving' || lease.gateway || known().get(node)?.expiresAt === expiresAt) return
+      const { node, id } = member
       const expiry = { id, expiresAt, ttlMs, phase: 'pending' as const, since: now() }
+      if (lease.lost || !canBeLost(lease)) return forget(node)
+      if (known().get(node)?.expiresAt === expiresAt) return
       // DynamoDB can keep a lease for days, and each new instance would take its expiry for news.
       if (isComplete(at)) confirm(node, { ...expiry, since: at.now + remainingMs(lease, at) }, false)
       else enter(node, expiry)
@@ -96,19 +110,21 @@ export function createExpiries({ now, saved, confirmed }: ExpiriesOptions): Expi
 
     settle(stored, at, writeFailedAt = -Infinity) {
       if (known().size === 0) return
-      const nodes = new Set(stored.map(({ member }) => member.node))
+      storedNodes = new Set(stored.map(({ member }) => member.node))
       for (const [node, expiry] of known()) {
         const ageMs = ageOf(expiry.since)
         if (expiry.phase === 'pending') decide(node, expiry, { at, waitedMs: Math.min(ageMs, ageOf(writeFailedAt)) })
-        else if (ageMs >= RECENT_MS && !nodes.has(node)) known().delete(node)
+        else if (ageMs >= RECENT_MS && !storedNodes.has(node)) known().delete(node)
       }
     },
 
     hasPending: () => [...known().values()].some(({ phase }) => phase === 'pending'),
 
-    recent() {
+    isPending: (node) => known().get(node)?.phase === 'pending',
+
+    unstored() {
       const isRecent = ({ phase, since }: Expiry) => phase === 'confirmed' && ageOf(since) < RECENT_MS
-      return [...known()].flatMap(([node, expiry]) => (isRecent(expiry) ? node : []))
+      return [...known()].flatMap(([node, expiry]) => (isRecent(expiry) && !storedNodes.has(node) ? node : []))
     },
   }
 }

@@ -11,6 +11,9 @@ export interface LeaseReports {
   readonly duplicateOf: (node: string, now: number) => Duplicate | undefined
   readonly isConnectionless: (node: string) => boolean
   readonly processIdsOf: (node: string) => string[] | undefined
+  /** All of them, including those that have expired. */
+  all(): Lease[]
+  leaseOf(node: string): Lease | undefined
   written(lease: Lease): void
   /** Starts a read of the store. Call the result with the leases that it has returned. */
   reread(): (leases: readonly Lease[]) => void
@@ -40,6 +43,9 @@ export function createLeaseReports(intervalMs: () => number): LeaseReports {
     },
 
     isConnectionless: (node) => known.get(node)?.lease.connectionless === true,
+
+    all: () => Array.from(known.values(), ({ lease }) => lease),
+    leaseOf: (node) => known.get(node)?.lease,
 
     written(lease) {
       const { node } = lease.member

@@ -1,5 +1,8 @@
-// The limits of a registry: the number of nodes (`maxMembers`), the nodes per token (`maxNodes`), and the total size of the member list, which must
-// fit into one response. Each instance counts in memory, so that a registration needs no read of the store, and recounts whenever it lists the leases.
+// The limits of a registry: the number of nodes (`maxMembers`), the nodes per token (`maxNodes`), and the total size of
+// the member list, which must fit into one response. A node that has left is still listed for a while, so it counts
+// only toward the size. Each instance counts in memory, so that a registration needs no read of the store, and recounts
+// whenever it lists the leases.
+import type { Lease } from '../../core/api/lease.ts'
 import type { Member } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 
@@ -7,13 +10,13 @@ import type { NodeName } from '../../core/model/node-name.ts'
 export interface Quota {
   /** Counts the node and returns undefined, or returns an error message if the node would exceed a limit. */
   take(member: Member, caller: TokenUse): string | undefined
-  /** Records that the store has the node. Until then, a recount that does not find it there keeps its entry. */
-  stored(node: NodeName): void
+  /** Records that the store has the node or its tombstone. Until then, a recount that does not find it keeps it. */
+  stored(node: NodeName, left?: true): void
   /**
-   * Starts a recount. Call the result with the members that the store has listed since. It returns those that fit into one response, and drops
-   * the largest first.
+   * Starts a recount. Call the result with the unexpired leases that the store has listed since. It returns the members
+   * that fit into one response, and drops the largest first.
    */
-  recount(): (members: readonly Member[], by: ReadonlyMap<NodeName, string | undefined>) => Member[]
+  recount(): (leases: readonly Pick<Lease, 'member' | 'by' | 'left'>[]) => Member[]
 }
 
 /** The token that registers a node. */
@@ -26,8 +29,9 @@ export interface TokenUse {
 interface QuotaEntry {
   readonly bytes: number
   readonly by: string | undefined
+  readonly left?: true | undefined
   /** How many recounts had started when the node was stored. Infinity if it is not stored yet. */
-  count: number
+  readonly count: number
 }
 
 /**
@@ -46,6 +50,7 @@ export function createQuota(limit: () => number): Quota {
   const entries = new Map<NodeName, QuotaEntry>()
   const countBy = new Map<string | undefined, number>()
   let used = 0
+  let running = 0
   let count = 0
 
   function put(node: NodeName, entry: QuotaEntry): void {
@@ -55,22 +60,23 @@ export function createQuota(limit: () => number): Quota {
     entries.set(node, entry)
   }
 
-  function add({ bytes, by }: QuotaEntry, sign: 1 | -1): void {
+  function add({ bytes, by, left }: QuotaEntry, sign: 1 | -1): void {
     used += sign * bytes
+    if (left) return
+    running += sign
     countBy.set(by, (countBy.get(by) ?? 0) + sign)
   }
 
   function refusal(node: NodeName, { bytes, by }: QuotaEntry, maxNodes = Infinity): string | undefined {
     const maxMembers = limit()
     const before = entries.get(node)
-    if (before === undefined && entries.size >= maxMembers)
-      return `The registry is full: it has ${maxMembers} members (maxMembers).`
-    if (before?.by !== by && (countBy.get(by) ?? 0) >= maxNodes)
+    const isNew = before === undefined || before.left
+    if (isNew && running >= maxMembers) return `The registry is full: it has ${maxMembers} members (maxMembers).`
+    if ((isNew || before.by !== by) && (countBy.get(by) ?? 0) >= maxNodes)
       return `Token ${by} has reached its limit of ${maxNodes} nodes (maxNodes).`
     const moreBytes = bytes - (before?.bytes ?? 0)
     if (moreBytes <= 0) return undefined
-    const reserved =
-      bytes > SMALL_BYTES ? Math.min((maxMembers - entries.size) * SMALL_BYTES, MAX_REGISTERED_BYTES / 2) : 0
+    const reserved = bytes > SMALL_BYTES ? Math.min((maxMembers - running) * SMALL_BYTES, MAX_REGISTERED_BYTES / 2) : 0
     if (used + moreBytes + reserved <= MAX_REGISTERED_BYTES) return undefined
     return `The registrations would exceed ${MAX_REGISTERED_BYTES} bytes in total. Try again with less meta.`
   }
@@ -83,22 +89,24 @@ export function createQuota(limit: () => number): Quota {
       return refused
     },
 
-    stored(node) {
+    stored(node, left) {
       const entry = entries.get(node)
-      if (entry !== undefined) entry.count = count
+      if (entry !== undefined) put(node, { ...entry, left, count })
     },
 
     recount: () => {
       const begun = ++count
-      return (members, by) => {
+      return (leases) => {
+        const members = leases.map(({ member }) => member)
         // The store may have made its list before it had these nodes.
         const later = [...entries].filter(([, entry]) => entry.count >= begun)
         entries.clear()
         countBy.clear()
         used = 0
-        for (const member of members) put(member.node, { bytes: bytesOf(member), by: by.get(member.node), count: 0 })
+        running = 0
+        for (const { member, by, left } of leases) put(member.node, { bytes: bytesOf(member), by, left, count: 0 })
         for (const [node, entry] of later) put(node, entry)
-        if (used <= MAX_LISTED_BYTES) return [...members]
+        if (used <= MAX_LISTED_BYTES) return members
         const lengthOf = ({ node }: Member) => entries.get(node)?.bytes ?? 0
         let sum = 0
         const kept = new Set(

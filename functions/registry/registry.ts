@@ -12,20 +12,24 @@ import {
   memberOf,
   outcomeAt,
   type RegistryClock,
+  type RegistryInstant,
 } from '../../core/api/lease.ts'
 import { claimWithWorkers, releaseWithWorkers } from '../../core/api/workers.ts'
 import type { KeptReport } from '../../core/health/evidence.ts'
+import type { ExpiredNodes } from '../../core/health/registry.ts'
 import type { Member } from '../../core/model/member.ts'
 import type { TopologyConfig } from '../../core/config/function-config.ts'
 import { type RegistryOptions, registryOptionsSchema } from '../../core/sources/registry.ts'
 import type { MemberInput } from '../cache/cached-source.ts'
 import type { SavedState } from '../cache/saved-state.ts'
 import { IS_SHARED } from '../cache/shared-registry.ts'
-import { withDeadline } from '../../runtime/with-timeout.ts'
+import { waitAtMost, withDeadline } from '../../runtime/with-timeout.ts'
 import { problem } from '../http/problem.ts'
 import { createLeaseLog } from './lease-log.ts'
 import { createLeaseReports } from './lease-reports.ts'
+import { createLostNodes } from './lost-nodes.ts'
 import { type TokenUse, createQuota } from './quota.ts'
+import { REFUSAL, refusalIn, refusalLease } from './refusal.ts'
 import { createWriteFailure } from './write-failure.ts'
 import { type Decide, type LeaseStore, STORE_TIMEOUT_MS, type StoreOptions, type Stores } from '../stores/store.ts'
 import { fetchFor, type Source, type SourceContext } from '../../sources/source.ts'
@@ -47,8 +51,10 @@ export interface Registry {
   readonly processIdsOf: (node: string) => string[] | undefined
   /** Whether a node has a lease, and has declared in it that it keeps no connections. */
   readonly isConnectionless: (node: string) => boolean
-  /** The nodes whose lease has lately expired without a leave, as far as this instance remembers. */
-  readonly recentlyExpired: () => string[]
+  /** The nodes whose lease has expired without a leave, among those that `includes`. */
+  readonly expired: (includes: (node: string) => boolean) => ExpiredNodes
+  /** Why a node was lately refused for lack of room, if one was. */
+  readonly refusal: () => string | undefined
   /** Why the last write to the store has failed, if it has. */
   readonly writeFailure: () => string | undefined
   /**
@@ -58,6 +64,8 @@ export interface Registry {
   claim(given: Claim, maxNodes?: number): Promise<RegisteredNode>
   /** Marks a node as leaving. Throws `replaced` or `store_unavailable`. */
   release(given: Pick<Claim, 'node' | 'id'>): Promise<RegisteredNode>
+  /** Ends the losses of the nodes that `includes`, and returns their names. Throws `store_unavailable`. */
+  acknowledge(includes: (node: string) => boolean): Promise<string[]>
 }
 
 /** The result of `claim` and `release`. */
@@ -84,6 +92,8 @@ export interface RegistryContext extends Pick<StoreOptions, 'topology'> {
 const RECOUNT_MS = 1_000
 // The Retry-After of a full registry. A lease may expire, or the limit be raised, at any time.
 const FULL_RETRY_MS = 5_000
+// Lambda freezes between requests, so a read waits this long for the losses to be recorded.
+const RECORD_WAIT_MS = 250
 const LOCAL_STORE = /^(memory|sqlite)$/
 
 /** Creates the registry of a topology; undefined if its config has none. Throws `config` without a usable store. */
@@ -103,6 +113,8 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   // Lets a new node be counted without reading the store.
   const quota = createQuota(() => config.policy.maxMembers)
   let countedAt: number | undefined
+  let lastRead: RegistryInstant | undefined
+  let refusedAt = -Infinity
   let counting: Promise<void> | undefined
   let opening: Promise<LeaseStore> | undefined
   const times = new Map<string, Pick<Member, 'since' | 'ends'>>()
@@ -110,6 +122,7 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   const leaseLog = createLeaseLog({ topology, log: context.log, now, saved })
   const { expiries } = leaseLog
   const failure = createWriteFailure(now)
+  const lost = createLostNodes({ change: changeInStore, known: reports, expiries, isShared, lastRead: () => lastRead })
   const instantOf = (clock: RegistryClock) => ({ clock, now: now(), ttlMs })
 
   function recordLease(lease: Lease, clock: RegistryClock, time: number): void {
@@ -147,9 +160,10 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     for (const lease of leases) recordLease(lease, clock, time)
     expiries.settle(leases, at, failure.lastAt())
     refillReports(leases)
+    lastRead = at
     // A gateway is not listed, but it uses the quota.
-    const holders = leases.filter((lease) => remainingMs(lease, at) > 0).map(({ member }) => member)
-    const fitting = new Set(refill(holders, new Map(leases.map(({ member, by }) => [member.node, by]))))
+    const fitting = new Set(refill(leases.filter((lease) => remainingMs(lease, at) > 0)))
+    await waitAtMost(RECORD_WAIT_MS, lost.record().catch(warnNotRecorded))
     const members = listed.members.filter((member) => fitting.has(member))
     if (members.length === listed.members.length) return listed
     return {
@@ -157,6 +171,13 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
       members,
       reason: 'the registrations exceed the total size limit, so the largest are not listed',
     }
+  }
+
+  function warnNotRecorded(err: unknown): void {
+    context.log.warn(
+      { topology, err },
+      'cannot store a lost or refused node, so the health of other instances may lack it',
+    )
   }
 
   /** Counts the registered nodes, once for all callers that wait for it. */
@@ -185,7 +206,25 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
       await recount()
       refusal = quota.take(member, caller)
     }
-    if (refusal !== undefined) throw problem('registry_full', refusal, Math.min(ttlMs, FULL_RETRY_MS))
+    if (refusal === undefined) return
+    await recordRefusal(refusal).catch(warnNotRecorded)
+    throw problem('registry_full', refusal, Math.min(ttlMs, FULL_RETRY_MS))
+  }
+
+  /** Writes at most once per Retry-After, no matter how many nodes are refused. */
+  async function recordRefusal(message: string): Promise<void> {
+    if (Math.abs(now() - refusedAt) < FULL_RETRY_MS) return
+    refusedAt = now()
+    const { write } = await changeInStore(REFUSAL, (_current, clock) => ({
+      ttlMs,
+      write: { lease: refusalLease(message, instantOf(clock)), clock },
+    }))
+    if (write) reports.written(write.lease)
+  }
+
+  function hasLeft({ node, id }: Claim): boolean {
+    const lease = reports.leaseOf(node)
+    return lease?.left === true && lease.member.id === id && (times.get(node)?.ends ?? 0) > now()
   }
 
   async function changeInStore(node: string, decide: Decide): Promise<LeaseChange> {
@@ -206,7 +245,10 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     leaseLog.written(write.lease, before)
     recordLease(write.lease, write.clock, now())
     reports.written(write.lease)
+    if (write.lease.left) quota.stored(node, true)
     const granted = { ttlMs: grantedMs, ...(duplicate && { duplicate }) }
+    // A lost node that leaves late is not listed again.
+    if (write.lease.left && !before) return granted
     const member = listedMemberOf(write.lease)
     if (member === undefined || JSON.stringify(listedMemberOf(before)) === JSON.stringify(member)) return granted
     return { ...granted, update: { member, ...outcomeAt(instantOf(write.clock)) } }
@@ -220,7 +262,11 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     duplicateOf: (node) => reports.duplicateOf(node, now()),
     processIdsOf: reports.processIdsOf,
     isConnectionless: (node) => times.has(node) && reports.isConnectionless(node),
-    recentlyExpired: () => expiries.recent(),
+    expired: (includes) => ({
+      lost: lost.list(now()).filter(({ node }) => includes(node)),
+      unstored: expiries.unstored().filter(includes),
+    }),
+    refusal: () => lastRead && refusalIn(reports.leaseOf(REFUSAL), lastRead),
     writeFailure: failure.message,
     source: {
       options: registryOptionsSchema,
@@ -233,15 +279,24 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
     async claim({ report, ...registration }, maxNodes) {
       // `sentAt` is optional, and the store may take a node's claims in another order.
       const given = { ...registration, report: report && { sentAt: now(), ...report } }
-      await reserveQuota(memberOf(given), { by: given.by, maxNodes })
+      // A renewal can cross its node's leave. It is refused below, and must not count as a node that lacks room.
+      if (!hasLeft(given)) await reserveQuota(memberOf(given), { by: given.by, maxNodes })
       try {
         return await change(given.node, (current, clock) => claimWithWorkers(given, current, instantOf(clock)))
       } finally {
-        quota.stored(given.node)
+        quota.stored(given.node, reports.leaseOf(given.node)?.left)
       }
     },
 
     release: (given) => change(given.node, (current, clock) => releaseWithWorkers(given, current, instantOf(clock))),
+
+    async acknowledge(includes) {
+      await recount()
+      const nodes = await lost.acknowledge(includes)
+      // One of them may have replaced an earlier loss, which must be recorded before its lease is deleted.
+      await lost.record()
+      return nodes
+    },
   }
 }
 

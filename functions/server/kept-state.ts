@@ -50,6 +50,7 @@ export function createKeptState(log: Log): KeptState {
 
   const health: HealthMonitor = {
     of: (cache) => monitor.of(sameCache(cache)),
+    ofGroup: (cache, group) => monitor.ofGroup(sameCache(cache), group),
     keep: (cache, node, report) => monitor.keep(sameCache(cache), node, report),
     check: (cache) => monitor.check(sameCache(cache)),
   }

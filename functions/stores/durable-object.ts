@@ -8,12 +8,13 @@ import {
   type RegistryClock,
   type RegistryInstant,
   remainingMs,
+  renewedAt,
   startClock,
 } from '../../core/api/lease.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { firstLine } from '../../core/common/excerpt.ts'
 import { nextTurn } from '../../runtime/with-timeout.ts'
-import { isPlainRenewal, leaseOf, longRowOf, renewedAt, type Row, type StoredClock } from './long-rows.ts'
+import { isPlainRenewal, leaseOf, longRowOf, type Row, type StoredClock } from './long-rows.ts'
 import type { OpenStore } from './store.ts'
 
 /**
@@ -167,22 +168,25 @@ function withLastWrite({ clock, ttlMs }: StoredClock, leases: readonly Lease[]):
   return { ...clock, lastWriteAt }
 }
 
-/** Deletes and returns expired leases, and sets the next alarm if any lease is left. The object's alarm calls it. */
-export async function sweep(storage: ObjectStorage, now: number): Promise<{ deleted: Lease[]; at?: RegistryInstant }> {
+/**
+ * Deletes the leases that are no longer needed, and sets the next alarm if any is left. Returns all that have expired.
+ * The object's alarm calls it.
+ */
+export async function sweep(storage: ObjectStorage, now: number): Promise<{ expired: Lease[]; at?: RegistryInstant }> {
   const found = restore(storage, TABLE)
-  if (found === undefined) return { deleted: [] }
+  if (found === undefined) return { expired: [] }
   const { stored, clock, leases } = found
   const { ttlMs } = stored
   const at = { clock, ttlMs, now }
   const forgotten = leases.filter((lease) => isDeletable(lease, at))
   for (const { member } of forgotten) remove(storage, TABLE, member.node)
   if (forgotten.length < leases.length) await scheduleAlarm(storage, now + sweepMs(ttlMs))
-  return { deleted: forgotten, at }
+  return { expired: leases.filter((lease) => remainingMs(lease, at) <= 0), at }
 }
 
 /**
- * The time between two alarms, in ms. The tombstone of a node that left lasts for two `ttl`, and an expired lease is stored for one more. So one
- * alarm can delete them all, and an idle object wakes rarely.
+ * The time between two alarms, in ms. The tombstone of a node that left lasts for two `ttl`, and is stored for one
+ * more. So one alarm can delete them all, and an idle object wakes rarely.
  */
 function sweepMs(ttlMs: number): number {
   return 4 * ttlMs

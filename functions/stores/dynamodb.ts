@@ -12,6 +12,7 @@ import { RollcallError } from '../../core/common/error.ts'
 import {
   isClockDue,
   isDeletable,
+  keptMs,
   type Lease,
   type LeaseChange,
   type RegistryClock,
@@ -32,7 +33,7 @@ type Call = <Output>(request: AwsCall<DynamodbClient, Output>, signal: AbortSign
 
 // The pause after throttling has outlasted the retries. DynamoDB grants its capacity per second.
 const THROTTLED_MS = 1_000
-// How long after its end DynamoDB may delete a lease, in s. An outage extends leases, so this must be longer than several outages.
+// How long after its last use DynamoDB may delete a lease, in s. Outages extend leases, so it must outlast several.
 const KEEP_S = 3_600
 // The errors of an attempt if another writer was faster.
 const CONFLICT = /^(ConditionalCheckFailed|TransactionCanceled|TransactionConflict|TransactionInProgress)Exception$/
@@ -79,8 +80,9 @@ export const openDynamodbStore: OpenStore = async (given) => {
     const clock = reader.clock(clockText)
     const change = decide(reader.lease(node, text), clock ?? startClock(now()))
     if (change.write === undefined) return change
-    const expires = Math.ceil(change.write.lease.expiresAt / 1_000) + KEEP_S
-    const put = putOf(node, change.write.lease, { text, expires })
+    const { lease } = change.write
+    const expires = Math.ceil((lease.expiresAt + keptMs(lease)) / 1_000) + KEEP_S
+    const put = putOf(node, lease, { text, expires })
     // The clock is written only when due: all nodes share its item, so their writes would conflict.
     if (!isClockDue(clock, change.write.clock, ttlMs)) {
       await call({ operation: 'PutItem', send: (client, abort) => client.put(put, abort) }, signal)

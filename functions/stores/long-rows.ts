@@ -1,7 +1,7 @@
 // Spares a busy store the row of each renewal. It writes a *long row*, whose lease lasts many TTLs, and keeps the
 // renewals in memory. The stored clock stays within a tenth of a TTL of the last renewal, so after a restart each long
 // row counts as renewed at that time. Invariant: a restart may lengthen a lease by about a TTL, and never shortens one.
-import type { Lease, RegistryClock } from '../../core/api/lease.ts'
+import { type Lease, type RegistryClock, renewedAt } from '../../core/api/lease.ts'
 import { isAtRest } from '../../core/health/report.ts'
 
 /** A lease as it is stored. A long row has the TTL that the node was granted in `grantedMs`. */
@@ -38,11 +38,6 @@ export function leaseOf({ grantedMs, ...lease }: Row, { clock, ttlMs }: StoredCl
   if (grantedMs === undefined) return lease
   // The margin goes into the TTL, because the next restart would take a later renewal for the last write.
   return asRenewed({ ...lease, ttlMs: grantedMs + ttlMs / 10 }, clock.lastWriteAt, clock.extendedMs)
-}
-
-/** When the holder of a lease last renewed it, in ms since the Unix epoch. */
-export function renewedAt({ expiresAt, ttlMs }: Lease): number {
-  return expiresAt - ttlMs
 }
 
 function asRenewed(lease: Lease, at: number, extendedMs: number): Lease {

@@ -4,7 +4,7 @@ import type { Socket } from 'node:net'
 import type { Client, DatabaseError } from 'pg'
 import { RollcallError } from '../../core/common/error.ts'
 import { hash32 } from '../../core/common/hash.ts'
-import { isClockDue, type Lease, type LeaseChange, startClock } from '../../core/api/lease.ts'
+import { isClockDue, keptMs, type Lease, type LeaseChange, startClock } from '../../core/api/lease.ts'
 import { yieldToLoop } from '../../runtime/clock.ts'
 import { isTimedOut, withTimeout } from '../../runtime/with-timeout.ts'
 import { connectPostgres, explain, type PostgresConnection } from '../../sources/postgres/connection.ts'
@@ -24,7 +24,7 @@ interface WaitingChange {
 /** Runs one piece of work at a time on one connection. */
 type OnConnection = <Result>(work: (client: Client) => Promise<Result>, signal: AbortSignal) => Promise<Result>
 
-// `ends` is when the lease ends without any extension. The row of the clock has none.
+// `ends` is until when the lease is needed, without any extension. The row of the clock has none.
 const TABLE = `CREATE TABLE rollcall_leases (
   topology text, node text, value text NOT NULL, ends double precision, PRIMARY KEY (topology, node))`
 // The roles to which the database's default privileges have granted the table, quoted as identifiers.
@@ -94,7 +94,7 @@ export const openPostgresStore: OpenStore = async (given) => {
     const changed: [string, string, number | null][] = Array.from(written, ([node, lease]) => [
       node,
       JSON.stringify(lease),
-      lease.expiresAt - lease.extendedMs,
+      lease.expiresAt - lease.extendedMs + keptMs(lease),
     ])
     if (changed.length > 0 && isClockDue(stored, clock, ttlMs)) {
       changed.push([CLOCK, JSON.stringify(clock), null])

@@ -43,10 +43,13 @@ const workerSchema = z.object({
 const leaseSchema = z.object({
   member: z.extend(memberSchema, { id: z.string() }),
   since: z.optional(z.number()),
+  firstAt: z.optional(z.number()),
   ttlMs: z.number(),
   expiresAt: z.number(),
   extendedMs: z.number(),
   left: z.optional(z.literal(true)),
+  lost: z.optional(z.literal(true)),
+  replacedBy: z.optional(z.object({ node: z.string(), firstAt: z.number() })),
   by: z.optional(z.string()),
   connectionless: z.optional(z.literal(true)),
   gateway: z.optional(z.literal(true)),

@@ -124,7 +124,7 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     const variables = [`ROLLCALL_TOKEN=${token}`, `ROLLCALL_URL=${url}`]
     const runCheck = () => run(['env', ...variables, 'sh', '-c', check], { cwd: directory, bin })
     // A registry is partial for its first ttl.
-    await assert.rejects(runCheck(), /web: unknown\n.*the registry is new.*\nmembers(\n {2}connected .*){4}/)
+    await assert.rejects(runCheck(), /web: unknown\n.*the registry has just started.*\nmembers(\n {2}connected .*){4}/)
 
     for (const { peer } of staying) await peer.evaluate(COUNT_NODEDOWN)
     for (let round = 2; round <= 6; round++) await runRound(round, staying)

@@ -67,7 +67,13 @@ async function assertRegistry(path, t) {
   const registry = await openStored[basename(path)](path, t)
   const { members } = await registry.look(STORED_AT)
   assert.deepEqual(members, readJson(beside('members.json')))
-  if (existsSync(beside('leases.json'))) assert.deepEqual(await registry.leases(), readJson(beside('leases.json')))
+  if (existsSync(beside('leases.json'))) {
+    const expected = readJson(beside('leases.json'))
+    // The release had deleted the lease of a lost node by then.
+    const wasRead = ({ member, expiresAt }) =>
+      expiresAt > STORED_AT || expected.some((each) => each.member.node === member.node)
+    assert.deepEqual((await registry.leases()).filter(wasRead), expected)
+  }
   if (!existsSync(beside('reports.json'))) return
   const reports = readJson(beside('reports.json'))
   for (const { node } of members) assert.deepEqual(await registry.reportOf(node), reports[node])

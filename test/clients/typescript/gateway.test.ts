@@ -27,7 +27,11 @@ describe('a gateway', () => {
     killed.isCutOff = true
     await world.clock.advance(60_000)
     assert.deepEqual(gateway.removed, [1])
-    assert.equal((await world.client.health()).reasons[0].code, 'no_members')
+    const { reasons } = await world.client.health()
+    assert.deepEqual(
+      reasons.map(({ code }) => code),
+      ['lease_expired', 'no_members'],
+    )
   })
 
   it('counts for neither ?members=, minPeers, hosts nor a plan', async (t) => {

@@ -230,9 +230,16 @@ test('an ended lease is stored for one lease more, because the clocks of instanc
   const clock = startClock(0)
   const { write } = claim({ node: 'a@h', id: 'one' }, undefined, { clock, now: 0, ttlMs: TTL })
   const lease = write?.lease as Lease
-  const later = { ...clock, lastWriteAt: 60_000 }
-  assert.equal(isDeletable(lease, { clock: later, now: 59_999, ttlMs: TTL }), false)
-  assert.equal(isDeletable(lease, { clock: later, now: 60_000, ttlMs: TTL }), true)
+  const at = (now) => ({ clock: { ...clock, lastWriteAt: now }, now, ttlMs: TTL })
+  const ends = [
+    [{ ...lease, member: { ...lease.member, status: 'leaving' } }, 60_000],
+    [{ ...lease, gateway: true }, 60_000],
+    // A loss counts for an hour.
+    [lease, 3_660_000],
+  ]
+  for (const [each, time] of ends) {
+    assert.deepEqual([isDeletable(each, at(time - 1)), isDeletable(each, at(time))], [false, true])
+  }
 })
 
 test('a day without a write extends the stored clock by one lease, since functions of earlier versions add all of it', () => {

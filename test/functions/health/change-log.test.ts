@@ -6,6 +6,8 @@ import { MEMBERS, setUp } from '../registry/registry-app.ts'
 
 const NODES = nodesOf(4)
 const [A, B, C, D] = NODES
+const LOST_ADVICE =
+  'Such a node has died, or cannot reach the function. Restart or replace it. If it is gone permanently, run rollcall acknowledge.'
 const COOKIE = { code: 'cookie_rejected', unexpected: true }
 
 /** A cluster that is connected. Only its nodes call the function. */
@@ -75,9 +77,12 @@ describe("a function's log", () => {
       await run(200, WHOLE, [A, B, C])
       assert.deepEqual(changes(), [
         `info node_expired: ${D} expired without having left: its last renewal was at ${renewedAt}`,
+        `warn health_degraded: cluster is degraded: Expired without having left: ${D}. ${LOST_ADVICE}`,
       ])
-      await run(5)
-      assert.deepEqual(changes(), [`info node_registered: ${D} registered`])
+      await run(15)
+      const [registered, ...verdicts] = changes()
+      assert.equal(registered, `info node_registered: ${D} registered`)
+      assert.match(verdicts.at(-1), /^info health_recovered/)
     }
   })
 
@@ -104,7 +109,9 @@ describe("a function's log", () => {
       await app.request('/v1/topologies/web/health')
       await run(90, WHOLE, [A, B, C])
       const lines = changes().filter((line) => !line.endsWith('registered again, without having restarted'))
-      assert.match(lines.join('\n'), /^info node_expired: app@n4 expired without having left: [^.]+\.\d+Z$/)
+      assert.equal(lines.length, 2)
+      assert.match(lines[0], /^info node_expired: app@n4 expired without having left: [^.]+\.\d+Z$/)
+      assert.match(lines[1], /^warn health_degraded: .* left: app@n4\. /)
     })
   }
 
@@ -158,7 +165,7 @@ describe("a function's log", () => {
       clock.pass(60_000)
       await app.request(MEMBERS)
     }
-    const lines = changes()
+    const lines = changes().filter((line) => line.includes(' node_'))
     assert.equal(lines.length, NODES.length)
     for (const line of lines)
       assert.match(line, /node_expired: .*either all have stopped, or none can reach the function/)
@@ -183,10 +190,8 @@ describe("a function's log", () => {
     const { app, clock, run, changes } = await start()
     await run(30, apart([[D]], COOKIE))
     changes()
-    for (let minute = 0; minute < 3; minute++) {
-      clock.pass(60_000)
-      await app.request('/v1/topologies/web/health')
-    }
+    clock.pass(120_000)
+    await app.request('/v1/topologies/web/health')
     const verdicts = changes().filter((line) => line.includes(' health_'))
     assert.match(verdicts.join('\n'), /^info health_unknown: .*No node is registered.*$/)
   })

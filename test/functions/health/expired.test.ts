@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { healthDocumentSchema } from '../../../core/api/documents.ts'
-import { statusPage } from '../../../functions/routes/status-page.ts'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { nodesOf, reportOf } from '../../support/reports.ts'
 import { topologiesOf } from '../../support/scripted.ts'
@@ -17,7 +16,7 @@ const KINDS = {
 /** A cluster that is connected. */
 async function start(bodyOf = KINDS['Erlang nodes'], web = {}, stores = { memory: openMemoryStore }) {
   const topologies = topologiesOf({ web: { sources: [{ registry: {} }], ...web } })
-  const { app, clock, put } = setUp({ topologies, stores, routes: { '/': statusPage } })
+  const { app, clock, put } = setUp({ topologies, stores })
 
   async function run(seconds: number, nodes: string[], body = bodyOf): Promise<void> {
     for (let passed = 0; passed < seconds; passed += 10) {
@@ -48,17 +47,18 @@ function neverDeleting(store) {
 describe('a node whose lease has expired without a leave', () => {
   for (const [kind, bodyOf] of Object.entries(KINDS)) {
     for (const web of [{}, { groupBy: 'basename' }]) {
-      it(`is named for five minutes, and changes no status: ${kind} ${JSON.stringify(web)}`, async () => {
+      it(`makes the cluster degraded for an hour: ${kind} ${JSON.stringify(web)}`, async () => {
         const { app, run, health } = await start(bodyOf, web)
-        await run(30 + 290, [A, B])
-        const { status, message, reasons, expired } = await health()
-        assert.deepEqual([status, reasons, expired], ['connected', [], [C]])
-        assert.match(message, /All 2 members .*\. Expired without having left: app@n3\./)
-        assert.ok((await (await app.request('/')).text()).includes(`<b class="wait">${C}</b>`))
-        const tooFew = await health('?members=3')
-        assert.equal(tooFew.message, `Too few members are up: expected 3, got 2. Expired without having left: ${C}.`)
+        await run(30 + 3_590, [A, B])
+        const { status, message, reasons, expired, lost } = await health()
+        assert.deepEqual([status, reasons[0].code, expired], ['degraded', 'lease_expired', [C]])
+        assert.deepEqual(lost, [{ node: C, ageMs: 3_620_000 }])
+        assert.match(message, /^Expired without having left: app@n3\. .* run rollcall acknowledge\.$/)
+        assert.equal((await app.request('/v1/topologies/web/health')).status, 424)
         await run(10, [A, B])
-        assert.ok(!JSON.stringify(await health()).includes(C))
+        const after = await health()
+        assert.equal(after.status, 'connected')
+        assert.ok(!JSON.stringify(after).includes(C))
       })
     }
   }
@@ -67,20 +67,34 @@ describe('a node whose lease has expired without a leave', () => {
     let shared
     const open = async (options) => (shared ??= neverDeleting(await openMemoryStore(options)))
     const { clock, run } = await start(undefined, {}, { memory: open })
-    await run(600, [A, B])
+    await run(3_700, [A, B])
     const { app } = setUp({ stores: { memory: open }, now: clock.now })
     const { status, expired } = await (await app.request('/v1/topologies/web/health')).json()
     assert.deepEqual([status, expired], ['connected', undefined])
   })
 
-  it('is the last reason of a cluster that is not connected', async () => {
+  it('is the first reason of a cluster that is not connected', async () => {
     const { run, health } = await start(undefined, { policy: { minPeers: 2 } })
     await run(40, [A, B])
     assert.deepEqual(
       (await health()).reasons.map(({ code, nodes }) => [code, ...nodes]),
-      [['too_few_members'], ['lease_expired', C]],
+      [['lease_expired', C], ['too_few_members']],
     )
   })
+
+  const REMARKS = {
+    'with minPeers: 0': [KINDS['JavaScript services'], { policy: { minPeers: 0 } }],
+    'for cron.sh': [(node, nodes) => ({ id: 'cron-1', report: reportOf(node, nodes) }), {}],
+  }
+  for (const [name, [bodyOf, web]] of Object.entries(REMARKS)) {
+    it(`is only a remark ${name}`, async () => {
+      const { run, health } = await start(bodyOf, web)
+      await run(60, [A, B])
+      const { status, message, expired } = await health()
+      assert.deepEqual([status, expired], ['connected', [C]])
+      assert.match(message, /All 2 members .*\. Expired without having left: app@n3\. [^.]+\.$/)
+    })
+  }
 
   it('is not named once it has returned, even if it then leaves', async () => {
     const { app, run, health } = await start()
@@ -98,6 +112,9 @@ describe('a node that is connected without a lease', () => {
   it('is named for as long as its peers report it', async () => {
     const { run, health } = await start()
     await run(600, [A, B], withDelisted)
+    const loss = await health()
+    assert.deepEqual([loss.status, loss.reasons[0].code], ['degraded', 'connected_without_lease'])
+    await run(3_600, [A, B], withDelisted)
     const { status, message, expired } = await health()
     assert.deepEqual([status, expired], ['connected', [C]])
     assert.match(message, /each other\. Still connected, but without a lease: app@n3\./)
@@ -107,7 +124,7 @@ describe('a node that is connected without a lease', () => {
 
   it('is named by a report that comes right after another', async () => {
     const { put, run, health } = await start()
-    await run(600, [A, B])
+    await run(3_700, [A, B])
     await put(A, withDelisted(A))
     assert.deepEqual((await health()).expired, [C])
   })

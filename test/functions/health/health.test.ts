@@ -17,7 +17,7 @@ import { apart, nodesOf, reportOf, WHOLE, type Wiring } from '../../support/repo
 import { complete, createMemoryLog, createScripted, failing, topologiesOf } from '../../support/scripted.ts'
 import { MEMBERS, refusal, setUp } from '../registry/registry-app.ts'
 
-const HEALTH = '/v1/topologies/web/health'
+const HEALTH = '/v1/topologies/web/health?strict=false'
 const NODES = nodesOf(3)
 const [A, B, C] = NODES
 const WRONG_COOKIE = apart([[C]], { code: 'cookie_rejected', unexpected: true })
@@ -439,7 +439,7 @@ describe('callers that no source lists', () => {
 it('calls a registry new during its first ttl', async () => {
   const { run, health } = start()
   await run(10, WHOLE)
-  assert.match((await health()).message, /^The list of members may be incomplete\. .*the registry is new/)
+  assert.match((await health()).message, /^The list of members may be incomplete\. .*the registry has just started/)
 })
 
 describe("the health and the page give a source's own reason", () => {

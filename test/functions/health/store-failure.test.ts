@@ -112,20 +112,24 @@ it('a refused caller neither makes the store look broken nor repaired', async ()
   const { app, put, health } = await start('memory', open, { policy: { maxMembers: 3 } })
   await put('c@h', SERVICE)
   await app.request(`${MEMBERS}/c@h?id=1`, { method: 'DELETE' })
+  const codes = async () => (await health()).reasons.map(({ code }) => code)
 
   async function refuseCallers(): Promise<void> {
     const leave = app.request(`${MEMBERS}/a@h?id=other`, { method: 'DELETE' })
-    const refusals = await Promise.all([put('c@h', SERVICE), leave, put('d@h', SERVICE), put('a@h', '{')].map(refusal))
+    const refusals = await Promise.all([put('c@h', SERVICE), leave, put('a@h', '{')].map(refusal))
     assert.deepEqual(
       refusals.map(([, code]) => code),
-      ['left', 'replaced', 'registry_full', 'bad_body'],
+      ['left', 'replaced', 'bad_body'],
     )
   }
 
   await refuseCallers()
-  assert.equal((await health()).status, 'connected')
+  assert.deepEqual(await codes(), [])
+  await put('d@h', SERVICE)
   state.error = new Error('broken')
   await put('a@h', LARGE)
+  assert.deepEqual(await refusal(put('e@h', SERVICE)), [503, 'registry_full'])
+  assert.deepEqual(await codes(), ['store_unavailable'])
   await refuseCallers()
-  assert.equal((await health()).status, 'unknown')
+  assert.deepEqual(await codes(), ['store_unavailable'])
 })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Claim } from '../../../core/api/lease.ts'
+import { type Claim, LOSS_MS } from '../../../core/api/lease.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
 import { ownerOf } from '../../../functions/hosts/durable-object.ts'
 import { createObjectStore, sweep } from '../../../functions/stores/durable-object.ts'
@@ -30,7 +30,7 @@ test('the object of a registry wakes after every write and after each sweep, unt
   assert.ok(second > now + 3 * TTL_MS)
 
   storage.alarm = null
-  await sweep(storage, second + 10 * TTL_MS)
+  await sweep(storage, second + LOSS_MS + 10 * TTL_MS)
   assert.deepEqual(rows(), [])
   assert.equal(storage.alarm, null, 'an empty object sleeps')
 })

@@ -122,29 +122,36 @@ describe('a Durable Object that restarts for each request', () => {
     await run(30, alone)
     t.mock.timers.tick(10_000)
     await alarm()
-    await run(240, alone)
-    const types = ['node_registered', 'health_degraded', 'node_expired', 'health_recovered']
-    assert.deepEqual(types.map(count), [2, 1, 1, 1])
+    await run(3_700, alone)
+    const texts = [
+      'node_registered',
+      'cluster is degraded: b@',
+      'cluster is degraded: Expired',
+      'node_expired',
+      'health_recovered',
+    ]
+    assert.deepEqual(texts.map(count), [2, 1, 1, 1, 1])
     assert.deepEqual(savedKeys(), atRest)
   })
 
-  it('names an expired node for as long as it keeps the row for its log line', async (t) => {
+  it('names an expired node for an hour', async (t) => {
     const { call, run } = setUp(t, { sources: [REGISTRY] })
     await run(60)
     await call('PUT', `members/${B}`, { id: '1' })
-    await run(200)
+    await run(3_620)
     assert.deepEqual((await call('GET', 'health')).expired, [B])
-    await run(20)
+    await run(10)
     assert.equal((await call('GET', 'health')).expired, undefined)
   })
 
-  it('logs the expiry of its last node from the alarm, and then sets no further one', async (t) => {
+  it('logs the expiry of its last node from the alarm, and sets no further one after an hour', async (t) => {
     const { storage, run, count, alarm } = setUp(t, { sources: [REGISTRY] })
     await run(10)
-    for (let alarms = 0; alarms < 2; alarms++) {
+    for (let alarms = 1; alarms <= 31; alarms++) {
       t.mock.timers.setTime(storage.alarm)
       storage.alarm = null
       await alarm()
+      assert.equal(count('node_expired'), alarms < 2 ? 0 : 1)
     }
     assert.equal(storage.alarm, null)
     assert.equal(count(String.raw`\"topology\":\"web\",\"node\":\"a@10.0.0.1\",\"type\":\"node_expired`), 1)

@@ -38,25 +38,36 @@ it('a token has as many nodes as it may register, and a node that is there alrea
   assert.equal(quota.take(memberOf(3), { by: 'other', maxNodes: 2 }), undefined)
 })
 
+it('a node that has left counts toward the size, but not toward maxNodes', () => {
+  const quota = createQuota(() => 10)
+  const one = { by: 'ci', maxNodes: 1 }
+  const large = memberOf(1, 3_000_000)
+  assert.equal(quota.take(large, one), undefined)
+  quota.stored(large.node, true)
+  assert.match(quota.take(memberOf(2, 3_000_000), one) ?? '', /5000000 bytes/)
+  assert.equal(quota.take(memberOf(2), one), undefined)
+  assert.match(quota.take(large, one) ?? '', /maxNodes/)
+})
+
 it('a recount keeps the entry of a node that was stored after the recount began', () => {
   const quota = createQuota(() => 3)
   const [first, second, third] = [memberOf(1), memberOf(2), memberOf(3)]
   for (const member of [first, second]) assert.equal(quota.take(member, OURS), undefined)
   quota.stored(first.node)
-  quota.recount()([first], new Map())
+  quota.recount()([{ member: first }])
   const refill = quota.recount()
   quota.stored(second.node)
-  assert.deepEqual(refill([first], new Map()), [first])
+  assert.deepEqual(refill([{ member: first }]), [first])
   assert.equal(quota.take(third, OURS), undefined)
   assert.match(quota.take(memberOf(4), OURS) ?? '', / 3 members \(maxMembers\)/)
   quota.stored(third.node)
-  quota.recount()([first], new Map())
+  quota.recount()([{ member: first }])
   assert.equal(quota.take(memberOf(4), OURS), undefined, 'the others have left')
 })
 
 it('of a list that is too long, the largest members are dropped, and the others keep their order', () => {
   const members = [memberOf(1, 3_000_000), memberOf(2, 10), memberOf(3, 2_000_000), memberOf(4, 2_500_000)]
-  const kept = createQuota(() => 10).recount()(members, new Map())
+  const kept = createQuota(() => 10).recount()(members.map((member) => ({ member })))
   assert.deepEqual(kept, [members[1], members[2], members[3]])
 })
 

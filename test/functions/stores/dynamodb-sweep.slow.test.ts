@@ -17,15 +17,15 @@ function refusal(type, status = 400) {
   return Response.json({ __type: `com.amazonaws.dynamodb.v20120810#${type}` }, { status })
 }
 
-/** A table with 60 former nodes, a running one, and one that expired just under a TTL ago. */
+/** A table with 60 former nodes, a running one, and one whose loss ended just under a TTL ago. */
 async function openTable(t, onDelete = () => undefined) {
   t.mock.timers.enable({ apis: ['setTimeout', 'Date'], now: NOW })
   const values = new Map([[CLOCK, startClock(NOW)]])
   const add = (node, expiresAt) =>
     values.set(node, { member: { node, status: 'up', id: '1' }, ttlMs: TTL_MS, expiresAt, extendedMs: 0 })
   add('running@h', NOW + TTL_MS)
-  add('recent@h', NOW - TTL_MS + 1)
-  for (let index = 0; index < 60; index++) add(`former${index}@h`, NOW - TTL_MS)
+  add('recent@h', NOW - HOUR_MS - TTL_MS + 1)
+  for (let index = 0; index < 60; index++) add(`former${index}@h`, NOW - HOUR_MS - TTL_MS)
   const deletions = []
   const signatures = []
 
@@ -62,7 +62,7 @@ test('reads of DynamoDB delete former nodes in batches, until only recent leases
 
 test('a reader whose clock is ahead deletes no running node', async (t) => {
   const { read, values } = await openTable(t)
-  t.mock.timers.tick(HOUR_MS)
+  t.mock.timers.tick(2 * HOUR_MS)
   await read()
   assert.ok(values.has('running@h'))
 })

@@ -81,8 +81,8 @@ describe('a busy store', () => {
   it('keeps its rows through the alarm, until all nodes have died', async () => {
     const store = await openBusyStore()
     await store.renewFor(300_000, NODES)
-    assert.deepEqual((await sweep(store.storage, store.clock.now())).deleted, [])
-    assert.equal((await sweep(store.storage, store.clock.now() + 4 * TTL_MS)).deleted.length, NODES.length)
+    assert.deepEqual((await sweep(store.storage, store.clock.now())).expired, [])
+    assert.equal((await sweep(store.storage, store.clock.now() + 4 * TTL_MS)).expired.length, NODES.length)
   })
 
   it('refuses renewals while it cannot write its clock, because a restart would lose them', async (t) => {

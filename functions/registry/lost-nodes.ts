@@ -1,0 +1,81 @@
+// Applies the rules of core/api/losses.ts to a store. It records each confirmed loss in its lease, so that a new
+// instance gives the same verdict at once, and does not log the expiry again.
+import { endLoss, type Lease, type RegistryInstant, renewedAt } from '../../core/api/lease.ts'
+import { findLosses, isOpen, type Loss, recordOf } from '../../core/api/losses.ts'
+import { isCronScript } from '../../core/health/claimants.ts'
+import type { OpenLoss } from '../../core/health/registry.ts'
+import type { LeaseStore } from '../stores/store.ts'
+import type { Expiries } from './expiries.ts'
+import type { LeaseReports } from './lease-reports.ts'
+
+/** The lost nodes of one registry. */
+export interface LostNodes {
+  /** Call it after each read of the store. Rejects if a write fails, which the next call repeats. */
+  record(): Promise<void>
+  /** The nodes that nobody has replaced, as of the last read and of the registrations since. */
+  list(now: number): OpenLoss[]
+  /** Ends the losses of the nodes that `includes`, and returns their names. Throws `store_unavailable`. */
+  acknowledge(includes: (node: string) => boolean): Promise<string[]>
+}
+
+interface LostNodesParts {
+  readonly change: LeaseStore['change']
+  readonly known: Pick<LeaseReports, 'all' | 'written'>
+  readonly expiries: Pick<Expiries, 'isPending'>
+  readonly isShared: boolean
+  /** The instant of the last read, if there was one. */
+  readonly lastRead: () => RegistryInstant | undefined
+}
+
+/** How many losses a store keeps. A crash loop with ever new names would otherwise fill it for an hour. */
+export const MAX_LOSSES = 10_000
+// DynamoDB takes three requests for each write, and the renewals of the survivors must get through meanwhile.
+const SHARED_BATCH = 50
+
+/** Creates the lost nodes of a registry. */
+export function createLostNodes({ change, known, expiries, isShared, lastRead }: LostNodesParts): LostNodes {
+  const batchSize = isShared ? SHARED_BATCH : Infinity
+
+  function losses(): Loss[] {
+    const at = lastRead()
+    return at ? findLosses(known.all(), at) : []
+  }
+
+  async function rewrite(lease: Lease): Promise<void> {
+    const { write } = await change(lease.member.node, (current, clock) => {
+      // Since the read, the node may have returned, or another instance may have ended the loss.
+      const isOutdated = current?.expiresAt !== lease.expiresAt || current.left || (current.replacedBy && !lease.left)
+      // The clock stays, because it must show when a node has last got through.
+      return isOutdated ? { ttlMs: lease.ttlMs } : { ttlMs: lease.ttlMs, write: { lease, clock } }
+    })
+    if (write) known.written(write.lease)
+  }
+
+  return {
+    async record() {
+      const confirmed = losses().filter(({ lease }) => !expiries.isPending(lease.member.node))
+      const records = confirmed.map((loss, index) => (index < MAX_LOSSES ? recordOf(loss) : endLoss(loss.lease)))
+      const batch = records.filter((lease) => lease !== undefined).slice(0, batchSize)
+      await Promise.all(batch.map(rewrite))
+    },
+
+    list(now) {
+      return losses()
+        .filter(isOpen)
+        .map(({ lease }) => ({
+          node: lease.member.node,
+          address: lease.member.address,
+          ageMs: Math.max(0, now - renewedAt(lease)),
+          isConfirmed: !expiries.isPending(lease.member.node),
+          canLeave: !isCronScript(lease.member.id),
+        }))
+    },
+
+    async acknowledge(includes) {
+      const open = losses().filter((loss) => isOpen(loss) && includes(loss.lease.member.node))
+      const ended = open.map(({ lease }) => endLoss(lease))
+      while (ended.length > 0) await Promise.all(ended.splice(0, batchSize).map(rewrite))
+      return open.map(({ lease }) => lease.member.node).sort()
+    },
+  }
+}
