@@ -219,7 +219,7 @@ export function createClient(options: ClientOptions): Client {
     },
 
     async health(rest = {}) {
-      return parsed(await call({ path: `${base}/health` }, rest), healthDocumentSchema)
+      return parsed(await call({ path: `${base}/health`, query: '?strict=false' }, rest), healthDocumentSchema)
     },
   }
 }

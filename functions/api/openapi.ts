@@ -128,21 +128,36 @@ export function openapiDocument(): object {
         get: {
           operationId: 'getHealth',
           summary:
-            'Says whether the members are connected to each other, from their reports. Without strict, the HTTP status is 200 for connected, degraded and unknown.',
+            'Says whether the members are connected to each other, from their reports. The HTTP status is 200 only for connected.',
           description: LIMITS.health,
           parameters: [
             TOPOLOGY,
-            query('strict', 'For uptime monitors. With true, 1 or no value, only connected has the HTTP status 200.', {
+            query('strict', 'With false or 0, the HTTP status is 200 for degraded and unknown too.', {
               enum: ['', 'true', '1', 'false', '0'],
             }),
-            query('members', 'While fewer members are up, the health is not connected, and has too_few_members.', {
+            query('members', 'While the largest group has fewer members up, the health has too_few_members.', {
               pattern: '^[0-9]{1,9}$',
+            }),
+            query('group', 'With groupBy: judges only the members with this basename.', {
+              pattern: '^[^@\\s]{1,255}$',
             }),
           ],
           responses: {
             200: json('The health.', 'Health'),
-            424: json('Only with strict: the health, whose status is degraded or unknown.', 'Health'),
+            424: json('The health, whose status is degraded or unknown.', 'Health'),
             ...problems('bad_query', ...DENIALS, 'topology_forbidden', 'unknown_topology'),
+          },
+        },
+      },
+      '/v1/topologies/{topology}/lost': {
+        delete: {
+          operationId: 'acknowledge',
+          summary:
+            'Acknowledges the lost nodes that the token could register, so that they no longer degrade the health. Needs the register scope.',
+          parameters: [TOPOLOGY],
+          responses: {
+            200: json('The nodes that are no longer lost.', 'Acknowledged'),
+            ...problems(...DENIALS, 'topology_forbidden', 'unknown_topology', 'no_registry', 'store_unavailable'),
           },
         },
       },

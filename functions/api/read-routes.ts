@@ -16,10 +16,10 @@ import {
   REVALIDATED,
   UNCACHED,
 } from './context.ts'
+import { NOT_CONNECTED_STATUS, parseHealthQuery } from './health-query.ts'
 import { parseMemberFilter } from './member-filter.ts'
 import { wantsText } from './middleware.ts'
 import type { RegistryApp } from './registry-app.ts'
-import { NOT_CONNECTED_STATUS, parseExpectedMembers, parseStrict, refuseMistypedKeys } from './health-query.ts'
 
 /** The parts of the app that these routes use. */
 interface ReadParts {
@@ -64,12 +64,11 @@ export function createReadRoutes({ now, compress, registration, health, refreshe
   }
 
   async function showHealth(c: RequestContext, { cache }: Authorized): Promise<Reply> {
-    refuseMistypedKeys(Object.keys(c.req.queries()))
-    const isStrict = parseStrict(c.req.query('strict'))
-    const expected = parseExpectedMembers(c.req.query('members'))
+    const { isStrict, members, group } = parseHealthQuery(c.req.query(), cache.config.groupBy !== undefined)
     // `refreshed` starts the queries, so that they outlive the request on a Worker.
     await Promise.all([refreshed(c, cache), isStrict ? untilCurrent(cache, now()) : undefined])
-    const document = { topology: cache.topology, ...withExpectedMembers(health.of(cache), expected) }
+    const verdict = group === undefined ? health.of(cache) : health.ofGroup(cache, group)
+    const document = { topology: cache.topology, ...withExpectedMembers(verdict, members) }
     const status = isStrict && document.status !== 'connected' ? NOT_CONNECTED_STATUS : 200
     return { status, headers: UNCACHED, body: JSON.stringify(document) }
   }

@@ -90,7 +90,12 @@ export function describeContract({ name, start, registry, waits, skip = false }:
     })
 
     it('gives an uptime monitor the verdict as an uncached status, for GET and HEAD', async () => {
-      const expected = { 'dead/health?strict': 424, 'dead/health': 200, 'empty/health?strict': 200 }
+      const expected = {
+        'dead/health?strict': 424,
+        'dead/health': 424,
+        'dead/health?strict=false': 200,
+        'empty/health': 200,
+      }
       const headers = { authorization: `Bearer ${READER_TOKEN}` }
       for (const [path, status] of Object.entries(expected)) {
         for (const method of ['GET', 'HEAD']) {

@@ -4,13 +4,13 @@ import { setImmediate } from 'node:timers/promises'
 import { FRESH_WAIT_MS } from '../../../functions/cache/deadline.ts'
 import { apart, nodesOf, reportOf, WHOLE, type Wiring } from '../../support/reports.ts'
 import { complete, createScripted, topologiesOf } from '../../support/scripted.ts'
-import { refusal, setUp } from '../registry/registry-app.ts'
+import { MEMBERS, refusal, setUp } from '../registry/registry-app.ts'
 
 const HEALTH = '/v1/topologies/web/health'
 const NODES = nodesOf(3)
 
-describe('GET health?strict', { timeout: 60_000 }, () => {
-  it('has the status 424 unless the cluster is connected, and the body of the plain route', async () => {
+describe('GET health', { timeout: 60_000 }, () => {
+  it('has the status 424 unless the cluster is connected, and the same body with ?strict=false', async () => {
     const { app, clock, put } = setUp()
     async function run(wiring: Wiring): Promise<void> {
       for (let round = 0; round < 8; round++) {
@@ -19,9 +19,9 @@ describe('GET health?strict', { timeout: 60_000 }, () => {
       }
     }
     async function verdict(): Promise<unknown[]> {
-      const [strict, plain] = [await app.request(`${HEALTH}?strict`), await app.request(HEALTH)]
+      const [strict, lenient] = [await app.request(HEALTH), await app.request(`${HEALTH}?strict=false`)]
       const body = await strict.json()
-      assert.deepEqual([plain.status, await plain.json()], [200, body])
+      assert.deepEqual([lenient.status, await lenient.json()], [200, body])
       return [strict.status, body.status]
     }
     await run(apart([[NODES[0]]], { code: 'cookie_rejected', unexpected: true }))
@@ -67,17 +67,15 @@ describe('GET health?strict', { timeout: 60_000 }, () => {
       const { status, reasons } = await response.json()
       return [response.status, status, ...reasons.map(({ code, message }) => `${code}: ${message}`)]
     }
-    const tooFew =
-      'too_few_members: Too few members are up: expected 3, got 1. Expired without having left: app@n2, app@n3.'
+    const tooFew = 'too_few_members: Too few members are up: expected 3, got 1.'
     await run(NODES)
     for (const count of [2, 3]) assert.deepEqual(await verdict(`strict&members=${count}`), [200, 'connected'])
+    for (const node of NODES.slice(1)) await app.request(`${MEMBERS}/${node}?id=1`, { method: 'DELETE' })
     await run([NODES[0]])
     assert.deepEqual(await verdict('strict&members=3'), [424, 'unknown', tooFew])
-    assert.deepEqual(await verdict('members=3'), [200, 'unknown', tooFew])
-    assert.deepEqual(await verdict('strict'), [200, 'connected'])
-
-    await put(NODES[1], { id: '2', status: 'leaving' })
-    assert.deepEqual(await verdict('strict&members=3'), [424, 'unknown', tooFew.replace('app@n2, ', '')])
+    assert.deepEqual(await verdict('members=3'), [424, 'unknown', tooFew])
+    assert.deepEqual(await verdict('members=3&strict=false'), [200, 'unknown', tooFew])
+    assert.deepEqual(await verdict(''), [200, 'connected'])
   })
 
   it('refuses a size that is not a number of members', async () => {
@@ -119,8 +117,72 @@ it("a typo in a monitor's query fails it, but a cache buster does not", async ()
     'strict%26members=3',
     '?strict',
     'Strict',
+    'groups=shop',
   ]
   for (const query of typos)
     assert.deepEqual(await refusal(app.request(`${HEALTH}?${query}`)), [400, 'bad_query'], query)
   assert.equal((await app.request(`${HEALTH}?strict&members=3&_=17&cb=member`)).status, 424)
+})
+
+describe('a topology with groups', () => {
+  const OLD = ['shop-41@n1', 'shop-41@n2']
+  const NEW = ['shop-42@n3', 'shop-42@n4', 'shop-42@n5']
+
+  function start() {
+    const web = { groupBy: 'basename', sources: [{ registry: {} }] }
+    const { app, clock, put } = setUp({ topologies: topologiesOf({ web }) })
+
+    async function run(groups: string[][], wiring = WHOLE): Promise<void> {
+      for (let round = 0; round < 10; round++) {
+        clock.pass(5_000)
+        for (const nodes of groups) {
+          for (const node of nodes) await put(node, { id: '1', report: reportOf(node, nodes, wiring) })
+        }
+      }
+    }
+
+    async function verdict(query: string): Promise<string> {
+      const response = await app.request(`${HEALTH}?${query}`)
+      return `${response.status} ${(await response.json()).message}`
+    }
+
+    return { app, run, verdict }
+  }
+
+  it('counts the largest group for ?members=', async () => {
+    const { run, verdict } = start()
+    await run([OLD, NEW])
+    assert.match(await verdict('members=3'), /^200 /)
+    assert.equal(await verdict('members=4'), '424 Too few members are up in the largest group: expected 4, got 3.')
+  })
+
+  it('lets a deploy script wait for the new build', async () => {
+    const { run, verdict } = start()
+    await run([OLD])
+    assert.equal(await verdict('group=shop-42'), '424 No member of the group shop-42 is up.')
+    await run([OLD, NEW.slice(0, 1)])
+    assert.equal(await verdict('group=shop-42&members=2'), '424 Too few members are up: expected 2, got 1.')
+    await run([OLD, NEW])
+    assert.equal(
+      await verdict('group=shop-42&members=3'),
+      '200 Group shop-42: All 3 members are connected to each other.',
+    )
+  })
+
+  it('judges a group by its own faults and losses', async () => {
+    const { run, verdict } = start()
+    await run([OLD, NEW], apart([[OLD[0]]], { code: 'cookie_rejected', unexpected: true }))
+    assert.match(await verdict('group=shop-41'), /^424 .*cookies differ/)
+    assert.match(await verdict('group=shop-42'), /^200 /)
+    await run([OLD.slice(1), NEW])
+    assert.match(await verdict('group=shop-41'), /^424 Expired without having left: shop-41@n1\./)
+    assert.match(await verdict('group=shop-42'), /^200 /)
+  })
+
+  it('refuses a group that is no basename, and any group in a topology without groupBy', async () => {
+    for (const group of ['', 'shop-42@n3', 'shop%2042']) {
+      assert.deepEqual(await refusal(start().app.request(`${HEALTH}?group=${group}`)), [400, 'bad_query'], group)
+    }
+    assert.deepEqual(await refusal(setUp().app.request(`${HEALTH}?group=app`)), [400, 'bad_query'])
+  })
 })
