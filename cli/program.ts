@@ -58,6 +58,7 @@ const LOADERS = {
   reload: async () => (await import('./commands/control.ts')).reload,
   remove: async () => (await import('./commands/control.ts')).remove,
   serve: async () => (await import('./commands/serve.ts')).serve,
+  acknowledge: async () => (await import('./commands/acknowledge.ts')).acknowledge,
   config: async () => (await import('./config/config.ts')).config,
   schema: async () => (await import('./config/schema.ts')).schema,
   token: async () => (await import('./commands/token.ts')).token,
@@ -146,6 +147,8 @@ function createProgram(exit: (code: number) => void): Command {
         'ask this discovery function, with the token in ROLLCALL_TOKEN (default without an agent: ROLLCALL_URL)',
       ).conflicts('mesh'),
     )
+    .option('--group <name>', 'for a function with groupBy: judge only the nodes with this basename')
+    .option('--members <count>', 'for a function: fail while fewer members are up in the largest group')
     .option('--mesh', 'print the missing connections between all nodes')
     .option(...json)
   command('doctor', 'check the config, the agent, the sources and the nodes; changes nothing')
@@ -167,6 +170,10 @@ function createProgram(exit: (code: number) => void): Command {
     .option('--verbs <verbs>', 'its scopes, comma-separated: read, plan, register (default: read,plan)', list)
     .option('--nodes <pattern>', 'the node names that it can register, such as app@* (default: all)')
     .option(...json)
+  command('acknowledge', 'accept that the lost nodes are gone, so that they no longer degrade the health').option(
+    '--url <url>',
+    "the discovery function, with the nodes' token in ROLLCALL_TOKEN (default: ROLLCALL_URL)",
+  )
 
   program.commandsGroup('For apps without the client, which need an agent or a cron job:')
   command('agent', 'keep the nodes connected, as a controller or as a sidecar, until SIGTERM')

@@ -4,12 +4,12 @@ import { formatHostPort } from '../../core/common/host-port.ts'
 import { MEMBER_STATUSES } from '../../core/health/health.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { inAddressOrder } from '../../runtime/page/order.ts'
-import { parseFunctionUrl, readHealths } from '../shared/function-health.ts'
+import { type Expectation, parseFunctionUrl, readHealths } from '../shared/function-health.ts'
 import { printJson, printLines } from '../shared/print.ts'
 
 type MemberHealth = HealthDocument['members'][number]
 
-interface StatusOptions {
+interface StatusOptions extends Expectation {
   readonly json?: boolean
   /** Whether the URL comes from ROLLCALL_URL. */
   readonly isDefault?: boolean
@@ -21,11 +21,11 @@ const MAX_MEMBERS = 20
 const DEPLOY_REASONS = new Set(['connection_closed', 'disconnect'])
 
 /** Prints the health of each topology that the token can read. Returns 0 only if all of them are connected. */
-export async function functionStatus(given: string, { json, isDefault }: StatusOptions): Promise<number> {
+export async function functionStatus(given: string, { json, isDefault, ...expected }: StatusOptions): Promise<number> {
   const target = parseFunctionUrl(given, isDefault ? 'ROLLCALL_URL' : '--url')
   // The variable may still be that of another environment.
   if (isDefault) printLines([`Asking the discovery function at ${target.url} (ROLLCALL_URL).`], process.stderr)
-  const topologies = await readHealths(target)
+  const topologies = await readHealths(target, expected)
   if (json) printJson({ topologies })
   else printLines(topologies.flatMap((health, index) => [...(index > 0 ? [''] : []), ...describeHealth(health)]))
   return topologies.every(({ status }) => status === 'connected') ? 0 : 1

@@ -30,6 +30,8 @@ import { locateAgent } from '../shared/locate-agent.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { printJson, printLines, writeStdout } from '../shared/print.ts'
 import { readReport, readStatus, requestReport } from '../shared/running-agent.ts'
+import { RollcallError } from '../../core/common/error.ts'
+import type { Expectation } from '../shared/function-health.ts'
 import { printableJson } from '../../core/common/excerpt.ts'
 import { describeMesh } from './describe-mesh.ts'
 import { functionStatus } from './function-status.ts'
@@ -48,10 +50,14 @@ const OUT_OF_DATE = 'The rest is the last known state, and may be out of date.'
  * Prints the status of the running agent, or with `mesh` the connections between all members. Returns 1 unless the agent is healthy (see
  * agent/state/verdicts.ts), or with `mesh` unless every expected member responded and has all its connections.
  */
-export async function status(options: CommonOptions & { mesh?: boolean; url?: string }): Promise<number> {
+export async function status(options: CommonOptions & Expectation & { mesh?: boolean; url?: string }): Promise<number> {
   if (options.url !== undefined) return await functionStatus(options.url, options)
   const url = options.mesh ? undefined : await defaultFunctionUrl(options.config)
   if (url !== undefined) return await functionStatus(url, { ...options, isDefault: true })
+  // An agent's verdict would let a deploy script pass without the check that it has asked for.
+  if ((options.group ?? options.members) !== undefined) {
+    throw new RollcallError('usage', '--group and --members need a discovery function. Pass its URL with --url.')
+  }
   const location = await locateAgent(options)
   if (options.mesh) {
     const report = await readReport<MeshReport>('/v1/mesh?fresh', location)

@@ -1,8 +1,13 @@
-// Reads the health of a deployed discovery function, for `status` and `doctor`. It needs no config, no agent and no
+// Reads the health of a deployed discovery function, and acknowledges its losses. It needs no config, no agent and no
 // cookie: only the URL, and the token in ROLLCALL_TOKEN.
 import { unescape } from 'node:querystring'
 import { type Caller, createCaller, parsed, topologyUrl } from '../../clients/typescript/caller.ts'
-import { type HealthDocument, healthDocumentSchema, topologiesDocumentSchema } from '../../core/api/documents.ts'
+import {
+  acknowledgedDocumentSchema,
+  type HealthDocument,
+  healthDocumentSchema,
+  topologiesDocumentSchema,
+} from '../../core/api/documents.ts'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { excerpt } from '../../core/common/excerpt.ts'
 import { visible } from '../../core/model/parse-name.ts'
@@ -15,23 +20,64 @@ export interface FunctionTarget {
   readonly topology: string | undefined
 }
 
+/** What a deploy script waits for, as in the query of the health route. */
+export interface Expectation {
+  readonly group?: string | undefined
+  readonly members?: string | undefined
+}
+
 // A cold start and the function's own wait for its sources can exceed a client's usual 5 s.
 const TIMEOUT_MS = 10_000
 // The URL of one of the function's routes selects that topology.
 const ROUTE = /\/v1\/topologies(?:\/([^/]+)(?:\/health|\/members)?)?$/
 
 /** Reads the health of the chosen topology, or of each one that the token can read. */
-export async function readHealths({ url, topology }: FunctionTarget): Promise<HealthDocument[]> {
+export async function readHealths(
+  { url, topology }: FunctionTarget,
+  { group, members }: Expectation = {},
+): Promise<HealthDocument[]> {
+  const call = callerFor(url, 'read')
+  const names = topology === undefined ? await listTopologies(call, url) : [topology]
+  const query = new URLSearchParams({ strict: 'false' })
+  if (group !== undefined) query.set('group', group)
+  if (members !== undefined) query.set('members', members)
+
+  async function readHealth(name: string): Promise<HealthDocument> {
+    const request = { path: `${topologyUrl({ url, topology: name })}/health`, query: `?${query.toString()}` }
+    return parsed(await call(request, {}), healthDocumentSchema)
+  }
+
+  return await Promise.all(names.map(readHealth))
+}
+
+/** Ends the losses of a topology, and returns the names of their nodes. */
+export async function acknowledgeLosses(target: { url: string; topology: string }): Promise<string[]> {
+  const response = await callerFor(target.url, 'register')(
+    { method: 'DELETE', path: `${topologyUrl(target)}/lost` },
+    {},
+  )
+  return parsed(response, acknowledgedDocumentSchema).acknowledged
+}
+
+/** Its errors name the variable and the scope if the token is missing, or has another scope. */
+function callerFor(url: string, scope: 'read' | 'register'): Caller {
   const token = readToken()
   const call = createCaller({ token, fetch: transports.fetch, timeoutMs: TIMEOUT_MS })
-  const names = topology === undefined ? await listTopologies(call, url).catch(explainRefusal) : [topology]
-  return await Promise.all(names.map((name) => readHealth(call, url, name).catch(explainRefusal)))
-
-  function explainRefusal(error: unknown): never {
-    if (describeError(error).code !== 'unauthenticated' || token !== undefined) throw error
-    const message = `The discovery function at ${url} needs a token. Set ROLLCALL_TOKEN to one with the read scope.`
-    throw new RollcallError('unauthenticated', message)
-  }
+  const advice = `Set ROLLCALL_TOKEN to one with the ${scope} scope`
+  return (request, options) =>
+    call(request, options).catch((error: unknown) => {
+      const { code } = describeError(error)
+      if (code === 'unauthenticated' && token === undefined) {
+        throw new RollcallError('unauthenticated', `The discovery function at ${url} needs a token. ${advice}.`)
+      }
+      if (code === 'verb_forbidden' && scope === 'register') {
+        throw new RollcallError(
+          'verb_forbidden',
+          `This token cannot change the cluster. ${advice}, such as the nodes' token.`,
+        )
+      }
+      throw error
+    })
 }
 
 /** Throws `usage`. `origin` is the flag or the variable that has the URL. */
@@ -57,8 +103,4 @@ async function listTopologies(call: Caller, url: string): Promise<string[]> {
   if (topologies.length > 0) return topologies.map(({ topology }) => topology)
   const message = `The token can read no topology at ${url}. Check its topologies in the function's auth.`
   throw new RollcallError('topology_forbidden', message)
-}
-
-async function readHealth(call: Caller, url: string, topology: string): Promise<HealthDocument> {
-  return parsed(await call({ path: `${topologyUrl({ url, topology })}/health` }, {}), healthDocumentSchema)
 }

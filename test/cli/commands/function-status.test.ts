@@ -19,9 +19,9 @@ const TOKEN = 'the-token-of-this-test'
 const NODES = nodesOf(30)
 
 /** Serves the topologies `web`, whose nodes report, and `jobs`, whose node does not. */
-async function serve(t: TestContext) {
+async function serve(t: TestContext, groupBy?: string) {
   const sha256 = createHash('sha256').update(TOKEN).digest('hex')
-  const listing = (nodes: string[]) => ({ sources: [{ static: { nodes } }] })
+  const listing = (nodes: string[]) => ({ sources: [{ static: { nodes } }], groupBy })
   const { app, clock } = setUp({
     topologies: topologiesOf({ web: listing(NODES), jobs: listing(['job@h']) }),
     loaders: portableSources,
@@ -49,6 +49,18 @@ const ask = (t: TestContext, url: string, json = false) =>
   captureOutput(t, () => status({ config: 'no such file', url, json }))
 
 describe('status --url', () => {
+  it('fails while a group or a number of members is missing, and only asks a function for those', async (t) => {
+    const { url, report } = await serve(t, 'basename')
+    await report(WHOLE)
+    const wait = (expected, target = `${url}/v1/topologies/web`) =>
+      captureOutput(t, () => status({ config: 'no such file', url: target, ...expected }))
+    assert.equal((await wait({ group: 'app', members: '30' }))[0], 0)
+    assert.match((await wait({ members: '31' })).join(), /^1,web: unknown\n.*expected 31, got 30/)
+    assert.match((await wait({ group: 'app&members=0' })).join(), /^1,web: unknown\n {2}No member of the group/)
+    await assert.rejects(wait({ members: 'three' }), { code: 'bad_query' })
+    await assert.rejects(status({ config: 'no such file', group: 'app' }), { code: 'usage', message: /--url/ })
+  })
+
   it('exits with 0 only if every topology that it prints is connected', async (t) => {
     const { url, report } = await serve(t)
     const web = `${url}/v1/topologies/web/health`
