@@ -9,22 +9,17 @@ import { joinReleases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
-import { createTable, CREDENTIALS } from '../../aws/dynamodb-table.ts'
-import { missingLambda, startLambda } from '../../aws/lambda.ts'
-import { startMoto } from '../../aws/moto.ts'
+import { missingLambda } from '../../aws/lambda.ts'
 import type { Peer } from '../erlang.ts'
 import { HOLD_LOCK } from '../hanging-sync.ts'
 import { filterPackets, type Lab, type LabOptions, labSuite, openLab } from './client-lab.ts'
+import { startLambdaPair, startWorkerd } from './function-hosts.ts'
 
 const [OTP] = joinReleases
 const PORT = 9100
 const FLAGS = ['-kernel', 'net_ticktime', '12', 'inet_dist_listen_min', `${PORT}`, 'inet_dist_listen_max', `${PORT}`]
 const POLL_MS = 500
 const HEALTH = '/v1/topologies/web/health'
-
-function configOf(registry: object): { ROLLCALL_CONFIG: string } {
-  return { ROLLCALL_CONFIG: JSON.stringify({ auth: 'none', topologies: { web: { sources: [{ registry }] } } }) }
-}
 
 /** Asks the function in the lab's network. */
 async function readInLab(lab: Lab) {
@@ -110,34 +105,15 @@ describe("a function's health names each fault, and no rolling deploy", labSuite
   itInFullRun('on Node.js', { skip }, (t) => runFaults(t))
 
   itInFullRun('on workerd', { skip }, async (t) => {
-    const { startHarness } = await import('../../../contract/harness.ts')
-    const harness = startHarness(configOf({ store: 'durable-object' }))
-    await harness.listen()
-    t.after(() => harness.close())
-    async function fetch(path: string, init: RequestInit): Promise<Response> {
-      const response = await harness.fetch(path, init)
-      const body = await response.arrayBuffer()
-      return new Response(body.byteLength > 0 ? body : null, {
-        status: response.status,
-        headers: [...response.headers],
-      })
-    }
+    const { fetch, logs } = await startWorkerd(t)
     await runFaults(t, [fetch])
-    await until('the warning', () =>
-      harness.getLogs().some(({ message }) => message.includes('"type":"cluster_degraded"')),
-    )
+    await until('the warning', () => logs().some(({ message }) => message.includes('"type":"cluster_degraded"')))
   })
 
   it('on two Lambda instances with DynamoDB', {
     skip: skip || missingLambda() || missingPrograms('moto_server'),
   }, async (t) => {
-    const moto = await startMoto()
-    t.after(() => moto.kill())
-    await createTable(moto.url, 'leases')
-    const config = configOf({ store: 'dynamodb', table: 'leases', endpoint: moto.url })
-    const environment = { ...config, ...CREDENTIALS, AWS_LAMBDA_LOG_FORMAT: 'JSON' }
-    const instances = [await startLambda(environment), await startLambda(environment)]
-    t.after(() => Promise.all(instances.map((instance) => instance.close())))
+    const instances = await startLambdaPair(t)
     await runFaults(
       t,
       instances.map((instance) => (path, init) => instance.fetch(path, init)),
