@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { LOSS_MS } from '../../core/api/lease.ts'
 import { AnyCodeError } from '../../core/common/error.ts'
 import { freePort } from '../support/free-ports.ts'
 import { until } from '../support/until.ts'
@@ -62,6 +63,7 @@ async function startObjects(): Promise<ObjectHost> {
       claim: (claim, now) => answer({ topology, now, claim }),
       release: (release, now) => answer({ topology, now, release }),
       look: (now) => answer({ topology, now }),
+      lostNodes: () => answer({ topology, now: 0, lostNodes: true }),
       reportOf: (reportOf) => answer({ topology, now: 0, reportOf }),
     }),
     serve: () => (url, init) => {
@@ -103,8 +105,9 @@ describe('the alarm of a Durable Object', () => {
       if (passed === TTL_MS) assert.equal((await swept(now + passed)).rows, 3, 'two leases and the clock')
     }
     const { rows, alarm } = await swept(now + 3 * TTL_MS)
-    assert.equal(rows, 2)
+    assert.equal(rows, 3, 'the lease of a lost node stays')
     assert.ok(alarm > now && alarm <= now + 5 * TTL_MS, 'a few leases after the first write')
-    assert.equal((await swept(now + 10 * TTL_MS)).rows, 1)
+    assert.equal((await swept(now + LOSS_MS + 4 * TTL_MS)).rows, 2)
+    assert.equal((await swept(now + LOSS_MS + 10 * TTL_MS)).rows, 1)
   })
 })

@@ -96,6 +96,24 @@ export function describeStore(options: StoreContractOptions): void {
       assert.equal((await one.claim({ node: 'a@h', id: '1' }, now + TTL_MS + 1)).isChanged, true)
     })
 
+    it('of lost nodes are kept, with their first registration and a successor that has left', async () => {
+      const { one, other, now } = await openTwo()
+      async function keep(from: number, to: number, node: string): Promise<void> {
+        for (let third = 3 * from; third <= 3 * to; third++) {
+          const time = now + (third * TTL_MS) / 3
+          for (const each of ['keeper@h', node]) await one.claim({ node: each, id: 'k' }, time)
+          await one.look(time)
+        }
+      }
+      for (const node of ['a@h', 'b@h', 'c@h']) await one.claim({ node, id: '1' }, now)
+      await keep(0, 3, 'keeper@h')
+      await keep(3, 4, 'successor@h')
+      await one.release({ node: 'successor@h', id: 'k' }, now + 4 * TTL_MS)
+      await keep(4, 9, 'c@h')
+      await other.look(now + 9 * TTL_MS)
+      assert.equal((await other.lostNodes()).length, 1)
+    })
+
     it('that have ended stay so when nobody writes for a while, and after the next write, also those of nodes that left', async () => {
       const { one, other, now } = await openTwo()
       for (const node of ['silent@h', 'left@h']) await one.claim({ node, id: '1', ttlMs: 1_000 }, now)

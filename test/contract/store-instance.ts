@@ -22,6 +22,8 @@ export interface Instance {
   look(now: number): Promise<Observation>
   /** The report of a node after the last `look`, or null. */
   reportOf(node: string): Promise<StoredReport | null>
+  /** The lost nodes after the last `look`. */
+  lostNodes(): Promise<string[]>
 }
 
 const quiet = () => {}
@@ -48,6 +50,7 @@ export function createInstance(registry: { store: string }, stores: Stores, topo
       return { ttlMs, isChanged: update !== undefined }
     },
     reportOf: async (node) => made.reportOf(node)?.report ?? null,
+    lostNodes: async () => made.expired(() => true).lost.map(({ node }) => node),
     async look(now) {
       time = now
       const signal = AbortSignal.timeout(TIMEOUT_MS)

@@ -10,6 +10,7 @@ export interface StoreCall {
   claim?: Claim
   release?: Pick<Claim, 'node' | 'id'>
   reportOf?: string
+  lostNodes?: true
   /** Does the work of the alarm. */
   sweep?: true
 }
@@ -36,13 +37,14 @@ export class StoreObject {
       this.#function ??= createFunction({ store: 'durable-object' }, stores, topologyServed, FEW_MEMBERS)
       return await this.#function(request)
     }
-    const { topology, now, claim, release, reportOf, sweep: isSweep } = (await request.json()) as StoreCall
+    const { topology, now, claim, release, reportOf, lostNodes, sweep: isSweep } = (await request.json()) as StoreCall
     const stores = { 'durable-object': createObjectStore(this.#storage) }
     const instance = (this.#instance ??= createInstance({ store: 'durable-object' }, stores, topology))
     try {
       if (claim) return Response.json(await instance.claim(claim, now))
       if (release) return Response.json(await instance.release(release, now))
       if (reportOf) return Response.json(await instance.reportOf(reportOf))
+      if (lostNodes) return Response.json(await instance.lostNodes())
       if (isSweep !== true) return Response.json(await instance.look(now))
       await sweep(this.#storage, now)
       const rows = this.#storage.sql.exec('SELECT node FROM leases').toArray().length
