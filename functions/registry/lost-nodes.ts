@@ -27,8 +27,8 @@ interface LostNodesParts {
   readonly lastRead: () => RegistryInstant | undefined
 }
 
-/** How many losses a store keeps. A crash loop with ever new names would otherwise fill it for an hour. */
-export const MAX_LOSSES = 10_000
+// A crash loop with ever new names would otherwise fill the store for an hour.
+const MAX_LOSSES = 10_000
 // DynamoDB takes three requests for each write, and the renewals of the survivors must get through meanwhile.
 const SHARED_BATCH = 50
 

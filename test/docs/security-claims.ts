@@ -58,6 +58,14 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       test: 'test/functions/registry/quota.test.ts',
     },
   ],
+  'Lost nodes': [
+    {
+      text: '10,000 per topology',
+      name: 'MAX_LOSSES',
+      file: 'functions/registry/lost-nodes.ts',
+      test: 'test/functions/health/losses.test.ts',
+    },
+  ],
   'Workers of a service': [
     {
       text: '256 per lease',

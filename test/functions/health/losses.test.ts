@@ -1,12 +1,12 @@
 // What ends a loss. Two instances share the store, and each verdict is also asked of one that has just started.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { MAX_LOSSES } from '../../../functions/registry/lost-nodes.ts'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { MEMBERS, setUp } from '../registry/registry-app.ts'
 
 const TOPOLOGY = '/v1/topologies/web'
 const MINUTE = 60
+const MAX_LOSSES = 10_000
 
 /** Starts these services, and lets them run for ten minutes. */
 async function startCluster(names: string, options = {}) {
