@@ -14,14 +14,14 @@ type Row = MembersDocument['members'][number] & { readonly health: MemberHealth 
 const MAX_MEMBERS = 100
 const MAX_PEERS = 3
 
-/** Lists the members whose name, status, version or meta has the words of `search`. */
+/** Lists the members whose name, address, status, version or meta has the words of `search`. */
 export function listMembers({ members }: MembersDocument, health: HealthDocument | undefined, search: string): Html {
   const matches = matcherOf(search)
   const byNode = new Map(health?.members.map((each) => [each.node, each]))
   const rankOf = (row: Row) => MEMBER_STATUSES.indexOf(row.health?.status ?? 'unknown')
   const found = inAddressOrder(members)
     .map((member): Row => ({ ...member, health: byNode.get(member.node) }))
-    .filter((row) => matches([row.node, row.status, row.health?.status, row.health?.report?.version, ...pairsOf(row)]))
+    .filter((row) => matches(searchTextsOf(row)))
     .sort((a, b) => rankOf(a) - rankOf(b))
   const title = search ? 'Found' : 'Members'
   const expired = health?.expired?.filter((node) => matches([node, 'expired'])) ?? []
@@ -37,17 +37,25 @@ function listExpired(nodes: readonly string[]): Html | undefined {
   return html`<details data-key="Lease expired" open>${summary}<ul class="rows">${rows}</ul></details>`
 }
 
+function searchTextsOf(row: Row): (string | undefined)[] {
+  const { node, address, status, health } = row
+  return [node, address && formatHostPort(address), status, health?.status, health?.report?.version, ...pairsOf(row)]
+}
+
 function pairsOf({ meta = {} }: Row): string[] {
   return Object.entries(meta).map((pair) => pair.join('='))
 }
 
 function describeMember(row: Row): Html {
-  const { node, status, since, health } = row
-  const { report, address } = health ?? {}
-  const withoutReport = address ? formatHostPort(address) : 'no report'
+  const { node, address, status, since, health } = row
+  const report = health?.report
+  // The health has an address only for a service that keeps no connections, from which no report is due.
+  const lacksReport = report === undefined && health?.address === undefined
   const facts = [
+    address && formatHostPort(address),
+    lacksReport && 'no report',
     report && (report.outdated ? 'peers unknown' : `${report.connected} of ${report.expected} peers`),
-    report ? `reported ${describeDuration(report.ageMs)} ago` : withoutReport,
+    report && `reported ${describeDuration(report.ageMs)} ago`,
     report && `version ${report.version}`,
     since !== undefined && `listed for ${describeDuration(Date.now() - since)}`,
   ]

@@ -55,7 +55,7 @@ export const statusPage: Route = async (caches, { request: { url }, authorizatio
   }
 
   const sections = await Promise.all(document.topologies.map(describeTopology))
-  const content = html`<h1>Topologies</h1>${searchField('Search by name, status or meta', search)}${sections}`
+  const content = html`<h1>Topologies</h1>${searchField('Search by name, address, status or meta', search)}${sections}`
   const refreshMs = REFRESH_MS * Math.max(1, objectRequests)
   return reply(200, content, `${verdictOf(statuses)}: rollcall at ${host}`, refreshMs)
 }

@@ -1,3 +1,4 @@
+import { formatHostPort } from '../../../core/common/host-port.ts'
 import { describeDuration } from '../../../core/schema/duration.ts'
 import { describeCount, type Html, html } from '../../../runtime/page/html.ts'
 import { inAddressOrder } from '../../../runtime/page/order.ts'
@@ -48,20 +49,27 @@ export function listRemovals(peers: readonly PeerReport[], now: number): Html | 
 ${pending.length > MAX_OPEN && html`<p class="soft">${pending.length - MAX_OPEN} more: search for <code>removal</code>.</p>`}</section>`
 }
 
-/** Lists the peers whose name, state or last error has the words of `search`, each with its connections. */
+/** Lists the peers whose name, address, state or last error has the words of `search`, each with its connections. */
 export function listFound(
   peers: readonly PeerReport[],
   { search, mesh, now }: { search: string; mesh: DrawnMesh | string; now: number },
 ): Html {
   const matches = matcherOf(search)
-  const found = inAddressOrder(peers).filter(({ node, state, lastError, removal }) =>
-    matches([node, state, lastError?.code, lastError?.message, removal && `removal ${removal.reason}`]),
+  const found = inAddressOrder(peers).filter(({ node, address, state, lastError, removal }) =>
+    matches([
+      node,
+      address && formatHostPort(address),
+      state,
+      lastError?.code,
+      lastError?.message,
+      removal && `removal ${removal.reason}`,
+    ]),
   )
   const linksOf = (node: string) => (typeof mesh === 'string' ? undefined : describeLinks(node, mesh))
   const rows = found.slice(0, MAX_FOUND).map((peer) => {
-    const { node, state, lastError } = peer
+    const { node, address, state, lastError } = peer
     const [, kind, title] = GROUPS.find(([condition]) => condition === state) ?? []
-    return html`<li data-key="${node}"><b class="${kind}">${node}</b>${describeAbsence(peer, now) ?? html` <span class="soft">${title}</span>`}${linksOf(node)}${lastError && html`<p>${lastError.message}</p>`}${peer.removal && html`<p>${describeRemoval(peer, now)}</p>`}</li>`
+    return html`<li data-key="${node}"><b class="${kind}">${node}</b>${describeAbsence(peer, now) ?? html` <span class="soft">${title}</span>`}${address && html`<p>${formatHostPort(address)}</p>`}${linksOf(node)}${lastError && html`<p>${lastError.message}</p>`}${peer.removal && html`<p>${describeRemoval(peer, now)}</p>`}</li>`
   })
   return html`<p class="soft" role="status">${found.length} of ${peers.length} found${found.length > MAX_FOUND && `. These are the first ${MAX_FOUND}`}.</p><ul class="rows">${rows}</ul>`
 }

@@ -44,7 +44,7 @@ export function renderStatus(status: AgentStatus, options: StatusOptions): Html 
   return html`${summarize(status, options)}
 <div class="columns"><div>
 ${listPairs(peers, now)}${listUnnamed(status.unnamed)}${listRemovals(peers, now)}
-<section data-key="peers"><h2>${labels.peers}</h2>${searchField('Search by name or error', search)}${search.trim() === '' ? listPeers(peers, now) : listFound(peers, { search, mesh, now })}</section>
+<section data-key="peers"><h2>${labels.peers}</h2>${searchField('Search by name, address or error', search)}${search.trim() === '' ? listPeers(peers, now) : listFound(peers, { search, mesh, now })}</section>
 <section data-key="mesh"><h2>Mesh</h2>${typeof mesh === 'string' ? html`<p class="soft">${mesh}</p>` : describeDrawn(mesh, { self, now })}</section>
 </div><div>
 <section><h2>Sources</h2>${Object.entries(sources).map(([topology, ids]) => listSources(topology, ids, status))}</section>

@@ -158,6 +158,15 @@ test('the search finds nodes by all its words, and shows the connections of each
   assert.match(await read(view, '"><b>'), /value="&#34;&#62;&#60;b&#62;".*0 of 60 found/)
 })
 
+test('the search finds a node by the address at which it is dialled', async () => {
+  const view = controllerOf({ count: 3 })
+  const snapshot = view.snapshot()
+  const [first, ...others] = snapshot.peers
+  const peers = [{ ...first, address: { host: 'gateway', port: 4002 } }, ...others]
+  const page = await read({ ...view, snapshot: () => ({ ...snapshot, peers }) }, 'gateway:4002')
+  assert.match(textOf(page), / 1 of 3 found\. shop@10\.0\.0\.10 Connected gateway:4002 /)
+})
+
 test('a reader that has the page of 2,000 nodes gets only the changes', async (t) => {
   const first = await ask(controllerOf({ count: 2_000 }), { have: 'of an earlier run' })
   const view = controllerOf({ count: 2_000, down: [700] })

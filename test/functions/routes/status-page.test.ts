@@ -23,6 +23,9 @@ const strange = looking(async (_options, { now }) => {
   return { source: 'dns', at: now(), outcome: 'partial', reason: '<b>cut</b>', members }
 })
 
+const pageOf = async (app, q = '') => await (await app.request(`/?${new URLSearchParams({ q })}`)).text()
+const rowsOf = (page: string) => page.match(/(?<=<li data-key=")[^"]+@[^"]+/g)
+
 function appWith(auth: Config['auth'], source = strange) {
   const topology = {
     intervalMs: 5_000,
@@ -193,12 +196,21 @@ test('a Worker serves the same files of the page as every other host: npm run bu
   }
 })
 
-test('the page shows the address of a JavaScript service in place of a report, as text', async () => {
+test('the page shows the address of a member as text, and misses no report of a JavaScript service', async () => {
   const { app, put } = setUp({ routes: pageRoutes })
   const page = async () => await (await app.request('/')).text()
   assert.doesNotMatch(await page(), /cookie|register option/)
   await put('api@h', { id: '1', address: { host: '<b>', port: 3000 }, connectionless: true })
   assert.match(await page(), /api@h<\/b><span>&\S+;b&\S+;:3000, listed for/)
   await put('shop@h', { id: '1', address: { host: 'h', port: 9100 } })
-  assert.match(await page(), /shop@h<\/b><span>no report/)
+  assert.match(await page(), /shop@h<\/b><span>h:9100, no report/)
+})
+
+test('the search finds a member by its address or its port', async () => {
+  const { app, put } = setUp({ routes: pageRoutes })
+  await put('a@h', { id: '1', address: { host: 'localhost', port: 4001 }, connectionless: true })
+  await put('b@h', { id: '1', address: { host: 'localhost', port: 4002 }, connectionless: true })
+  for (const search of ['localhost:4002', '4002']) {
+    assert.deepEqual(rowsOf(await pageOf(app, search)), ['b@h'])
+  }
 })
