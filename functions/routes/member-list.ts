@@ -1,4 +1,4 @@
-// The members of a topology on the function's status page, each with its last report.
+// The lists of a topology on the function's status page: its members, each with its last report, and its lost nodes.
 import type { HealthDocument, MembersDocument } from '../../core/api/documents.ts'
 import { formatHostPort } from '../../core/common/host-port.ts'
 import { MEMBER_STATUSES } from '../../core/health/health.ts'
@@ -10,12 +10,19 @@ import { KINDS, type MemberHealth } from './health-section.ts'
 
 type Row = MembersDocument['members'][number] & { readonly health: MemberHealth | undefined }
 
+/** A node without a lease. It has only a name unless it counts as lost. */
+type ExpiredNode = Pick<Row, 'node' | 'address'> & { readonly ageMs?: number }
+
 // The page keeps reloading, so it must stay small. The search finds the other members.
 const MAX_MEMBERS = 100
 const MAX_PEERS = 3
 
-/** Lists the members whose name, address, status, version or meta has the words of `search`. */
-export function listMembers({ members }: MembersDocument, health: HealthDocument | undefined, search: string): Html {
+/** Lists the members whose name, address, status, version or meta has the words of `search`. Undefined if none has. */
+export function listMembers(
+  { members }: MembersDocument,
+  health: HealthDocument | undefined,
+  search: string,
+): Html | undefined {
   const matches = matcherOf(search)
   const byNode = new Map(health?.members.map((each) => [each.node, each]))
   const rankOf = (row: Row) => MEMBER_STATUSES.indexOf(row.health?.status ?? 'unknown')
@@ -23,18 +30,38 @@ export function listMembers({ members }: MembersDocument, health: HealthDocument
     .map((member): Row => ({ ...member, health: byNode.get(member.node) }))
     .filter((row) => matches(searchTextsOf(row)))
     .sort((a, b) => rankOf(a) - rankOf(b))
-  const title = search ? 'Found' : 'Members'
-  const expired = health?.expired?.filter((node) => matches([node, 'expired'])) ?? []
-  return html`${listExpired(expired)}<details data-key="${title}" open><summary>${title} <span class="count">${found.length}</span></summary>
-<ul class="rows members">${found.slice(0, MAX_MEMBERS).map(describeMember)}</ul>${found.length > MAX_MEMBERS && html`<p>and ${found.length - MAX_MEMBERS} more: search for them</p>`}</details>`
+  return listRows(search ? 'Found' : 'Members', found, describeMember)
 }
 
-/** A green verdict has their names too, but a reader would not look for them there. */
-function listExpired(nodes: readonly string[]): Html | undefined {
-  if (nodes.length === 0) return undefined
-  const rows = nodes.slice(0, MAX_MEMBERS).map((node) => html`<li data-key="${node}"><b class="wait">${node}</b></li>`)
-  const summary = html`<summary>Lease expired <span class="count">${nodes.length}</span></summary>`
-  return html`<details data-key="Lease expired" open>${summary}<ul class="rows">${rows}</ul></details>`
+/** Lists the nodes without a lease whose name or address has the words of `search`. Undefined if none has. */
+export function listExpired(health: HealthDocument | undefined, search: string): Html | undefined {
+  const matches = matcherOf(search)
+  const lost = new Map(health?.lost?.map((each) => [each.node, each]))
+  const expired = health?.expired?.map((node): ExpiredNode => lost.get(node) ?? { node }) ?? []
+  const found = inAddressOrder(expired).filter(({ node, address }) =>
+    matches([node, address && formatHostPort(address), 'expired', lost.has(node) ? 'lost' : undefined]),
+  )
+  // A loss may be only a remark, as with `minPeers: 0`.
+  const isFault = health?.status === 'degraded'
+  return listRows('Lease expired', found, (each) => describeExpired(each, isFault))
+}
+
+function listRows<Item>(title: string, items: readonly Item[], describe: (item: Item) => Html): Html | undefined {
+  if (items.length === 0) return undefined
+  const summary = html`<summary>${title} <span class="count">${items.length}</span></summary>`
+  const rows = items.slice(0, MAX_MEMBERS).map(describe)
+  const more = items.length > MAX_MEMBERS && html`<p>and ${items.length - MAX_MEMBERS} more: search for them</p>`
+  return html`<details data-key="${title}" open>${summary}<ul class="rows members">${rows}</ul>${more}</details>`
+}
+
+function describeExpired({ node, address, ageMs }: ExpiredNode, isFault: boolean): Html {
+  const isLost = ageMs !== undefined
+  const facts = [
+    address && formatHostPort(address),
+    isLost ? `lost, last renewed ${describeDuration(ageMs)} ago` : 'still connected',
+  ]
+  const name = html`<b class="${isLost && isFault ? 'bad' : 'wait'}">${node}</b>`
+  return html`<li data-key="${node}">${name}<span>${facts.filter(Boolean).join(', ')}</span></li>`
 }
 
 function searchTextsOf(row: Row): (string | undefined)[] {

@@ -9,7 +9,7 @@ import { tokenForm, PAGE_HEADERS, renderPage } from '../../runtime/page/page.ts'
 import { REFRESH_MS } from '../../runtime/page/script.ts'
 import { searchField } from '../../runtime/page/search.ts'
 import { describeVerdict, drawHealth } from './health-section.ts'
-import { listMembers } from './member-list.ts'
+import { listExpired, listMembers } from './member-list.ts'
 
 const WANTED_TOKEN = html`Enter a read-only token: the second one that <code>rollcall init</code> printed, or a new one from <code>rollcall token --verbs read</code>. The nodes' token can change the cluster, so keep it out of browsers.`
 const NO_HEALTH = html`<p class="verdict wait">The health could not be read. See the function's log.</p>`
@@ -46,12 +46,12 @@ export const statusPage: Route = async (caches, { request: { url }, authorizatio
     // There is no list until a source has responded. The health then says why none has.
     if (body.code === 'no_answer_yet' && health) return describeProblem(topology, { detail: health.message })
     if (!members.ok) return describeProblem(topology, body)
-    const list =
-      registry !== undefined && body.members.length === 0
-        ? describeStart(origin, `${path}/members`, authorization)
-        : listMembers(body, health, search)
+    const expired = listExpired(health, search)
+    // Without the health, an empty registry may as well have lost all its members.
+    const isNew = registry !== undefined && body.members.length === 0 && health !== undefined && !health.expired
+    const list = isNew ? describeStart(origin, `${path}/members`, authorization) : listMembers(body, health, search)
     const links = html`<p><a href="${path.slice(1)}/health">Health</a> and <a href="${path.slice(1)}/members">members</a> as JSON</p>`
-    return html`<section><h2>${topology}</h2>${health ? describeVerdict(health) : NO_HEALTH}${health && drawHealth(health)}${describeSources(body)}${list}${authorization === undefined && links}</section>`
+    return html`<section><h2>${topology}</h2>${health ? describeVerdict(health) : NO_HEALTH}${expired}${health && drawHealth(health)}${describeSources(body)}${list}${authorization === undefined && links}</section>`
   }
 
   const sections = await Promise.all(document.topologies.map(describeTopology))

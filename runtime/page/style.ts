@@ -86,6 +86,7 @@ h1 + #search { max-width: 420px; margin: 16px 0 0; }
 code, pre { font: 13px/1.6 ui-monospace, monospace; }
 pre { margin: 8px 0; padding: 12px; border-radius: 6px; background: var(--page); white-space: pre-wrap; user-select: all; }
 .verdict { font-size: 17px; }
+.verdict + details, .causes + details { margin-top: 12px; }
 .members > li { display: grid; column-gap: 16px; }
 .members b { font-weight: 500; }
 .members span { color: var(--soft); }
