@@ -31,3 +31,6 @@ function escaped(text: string): string {
 export function describeCount(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`
 }
+
+/** The symbol of each style, for a title. style.ts puts the same ones before the elements of these classes. */
+export const SYMBOLS = { ok: '✓', wait: '!', bad: '✕' } as const

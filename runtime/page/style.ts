@@ -51,7 +51,7 @@ button, input { padding: 5px 14px; border: 1px solid var(--soft); border-radius:
 button { cursor: pointer; }
 section, form { padding: 20px; border: 1px solid var(--line); border-radius: 10px; background: var(--card); }
 .columns, .columns > div { display: grid; gap: 16px; align-content: start; grid-template-columns: minmax(0, 1fr); }
-main > * + section { margin-top: 16px; }
+main > * + :is(section, p) { margin-top: 16px; }
 .summary { margin-bottom: 16px; }
 
 .soft, time, h3 span, .count { color: var(--soft); font-weight: 400; }
@@ -81,7 +81,11 @@ h2 + details { border-top: 0; }
 .names li { break-inside: avoid; }
 .names time { display: block; font-size: 13px; }
 #search { width: 100%; margin-bottom: 12px; }
-h1 + #search { max-width: 420px; margin: 16px 0 0; }
+.overview { display: grid; gap: 4px 24px; grid-template-columns: repeat(auto-fill, minmax(min(320px, 100%), 1fr)); margin-top: 12px; }
+.overview a { font-weight: 600; line-height: 24px; }
+.overview span { margin-left: 4px; color: var(--soft); }
+.overview .bad span { color: var(--bad); }
+.overview + #search { max-width: 420px; margin: 16px 0 0; }
 ::placeholder { color: var(--soft); }
 code, pre { font: 13px/1.6 ui-monospace, monospace; }
 pre { margin: 8px 0; padding: 12px; border-radius: 6px; background: var(--page); white-space: pre-wrap; user-select: all; }

@@ -143,7 +143,7 @@ test('the page sorts addresses by number', async () => {
   const members = sorted.toSorted().map(up)
   const source = looking(async (_options, { now }) => ({ source: 'dns', at: now(), outcome: 'complete', members }))
   const body = await (await appWith('none', source).request('/')).text()
-  assert.deepEqual(body.match(/(?<=<li data-key=")[^"]+/g).slice(0, sorted.length), sorted)
+  assert.deepEqual(rowsOf(body).slice(0, sorted.length), sorted)
 })
 
 test('the title has the verdict and the host', async () => {
@@ -181,6 +181,9 @@ test('a refused request for the members shows its own error, and not the health'
   const get = async (path: string) => (path.includes('/members') ? refusal() : await app.request(path))
   const { body } = await statusPage([], { request: new Request('http://localhost/'), authorization: undefined, get })
   assert.match(body, /class="bad">Too many requests/)
+  assert.match(body, /<title>! unknown/)
+  const search = await statusPage([], { request: new Request('http://localhost/?q=a'), authorization: undefined, get })
+  assert.match(search.body, /Could not search the members of web/)
 })
 
 test('without auth in the config the page says so', async () => {
