@@ -37,7 +37,8 @@ export function renderPage({ title, content, links, refreshMs }: PageContent): s
 <link rel="stylesheet" href="status.css">
 <script type="module" src="status.js"></script>
 <header><b>rollcall</b><span id="live" role="status"></span><button id="pause" hidden>Pause</button></header>
-<main${refreshMs !== undefined && html` data-refresh-ms="${refreshMs}"`}>${content}</main>
+<p id="notice" role="alert"></p>
+<main id="rollcall"${refreshMs !== undefined && html` data-refresh-ms="${refreshMs}"`}>${content}</main>
 <footer>${anchors}</footer>
 </html>`)
 }

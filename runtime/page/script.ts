@@ -3,18 +3,31 @@ import { PATCH_SCRIPT } from './patch-script.ts'
 /** The default time between two refreshes, in ms. A node renews about every 10.5 s, so a page costs less than one. */
 export const REFRESH_MS = 12_000
 
-/** The script of a status page. It refetches the page while the tab is visible, and patches only what has changed. */
+/**
+ * The script of a status page. It refetches the page while the tab is visible, and patches only what has changed.
+ *
+ * Invariant: the page counts as current only if its last refresh succeeded and the next is not overdue. Otherwise it
+ * has a notice, and nothing on it is green. One rule thus covers an outage, a pause, a hidden tab and a device's sleep.
+ */
 export const SCRIPT = `const EVERY_MS = ${REFRESH_MS}
 const TYPING_MS = 150
 const TIMEOUT_MS = 15000
-const [live, pause] = ['live', 'pause'].map((id) => document.getElementById(id))
+// A discovery function takes up to 5 s if a source is slow.
+const GRACE_MS = 8000
+const CHECK_AGE_MS = 1000
+const [live, pause, notice] = ['live', 'pause', 'notice'].map((id) => document.getElementById(id))
 // One origin can have several functions, each below its own path.
 const TOKEN_KEY = 'rollcall token ' + location.pathname
 let token = withStorage((storage) => storage.getItem(TOKEN_KEY)) ?? undefined
 let tokenHeader = 'Authorization'
 let timer
 let isOverdue = false
-let seenAt = new Date()
+let seenAt = Date.now()
+let title
+// Why the last refresh failed. Empty if it succeeded.
+let failure = ''
+// A wrong token must not be sent again and again.
+let isRefused = asksForToken()
 let search = new URLSearchParams(location.search).get('q') ?? ''
 // The last page as received. An agent sends the next one as a diff: ranges of this one, and new text.
 let last = { version: '', source: '' }
@@ -23,50 +36,81 @@ let requests = 0
 const chosen = new Map()
 
 async function refresh() {
-  clearTimeout(timer)
-  const request = ++requests
-  let mayRepeat = true
-  try {
-    const headers = token === undefined ? {} : { [tokenHeader]: 'Bearer ' + token }
-    const query = new URLSearchParams({ q: search, have: last.version })
-    const response = await fetch('?' + query, { headers, cache: 'no-store', signal: AbortSignal.timeout(TIMEOUT_MS) })
-    const text = await response.text()
-    if (request !== requests) return
-    // A proxy has replaced the header.
-    if (headers.Authorization && response.headers.has('Rollcall-Token')) {
-      tokenHeader = 'Rollcall-Token'
-      return void refresh()
-    }
-    // A wrong token must not be sent again and again.
-    mayRepeat = response.status !== 401 && response.status !== 403
-    if (!mayRepeat) withStorage((storage) => storage.removeItem(TOKEN_KEY))
-    else if (response.ok && token !== undefined) withStorage((storage) => storage.setItem(TOKEN_KEY, token))
-    // The host itself has refused the token, so there is no page.
-    if (!mayRepeat && text.startsWith('{')) {
-      pause.hidden = true
-      return show(JSON.parse(text).detail, 'bad')
-    }
-    const parts = text.startsWith('[') ? JSON.parse(text) : [text]
-    const source = parts.map((part) => (typeof part === 'string' ? part : last.source.slice(...part))).join('')
-    const next = new DOMParser().parseFromString(source, 'text/html')
-    if (next.querySelector('main') === null) throw new Error('no status page')
-    last = { version: response.headers.get('Rollcall-Page') ?? '', source }
-    adapt(next)
-    document.title = next.title
-    update(document.querySelector('main'), next.querySelector('main'))
-    seenAt = new Date()
-    show(!mayRepeat ? '' : isPaused() ? 'Paused at ' + seenAt.toLocaleTimeString() : 'Live')
-  } catch {
-    if (request !== requests) return
-    show('No response since ' + seenAt.toLocaleTimeString(), 'bad')
-    document.title = '! no response from ' + location.host
+  stop()
+  const request = requests
+  const result = await load().catch(() => ({ failure: 'The server does not respond.' }))
+  if (request !== requests) return
+  failure = result.failure ?? ''
+  isRefused = result.isRefused ?? false
+  if (isRefused) withStorage((storage) => storage.removeItem(TOKEN_KEY))
+  else if (result.ok && token !== undefined) withStorage((storage) => storage.setItem(TOKEN_KEY, token))
+  if (result.page !== undefined) showPage(result)
+  showState()
+  if (!isRefused && !isPaused()) schedule()
+}
+
+/** Requests the page. What a proxy sends in its place is a failure, whatever its HTTP status. */
+async function load() {
+  const base = last
+  const headers = token === undefined ? {} : { [tokenHeader]: 'Bearer ' + token }
+  const query = new URLSearchParams({ q: search, have: base.version })
+  const response = await fetch('?' + query, { headers, cache: 'no-store', signal: AbortSignal.timeout(TIMEOUT_MS) })
+  const { ok, status } = response
+  const text = await response.text()
+  // A proxy has replaced the header.
+  if (headers.Authorization && response.headers.has('Rollcall-Token')) {
+    tokenHeader = 'Rollcall-Token'
+    return await load()
   }
-  pause.hidden = !mayRepeat
-  if (mayRepeat && !isPaused()) schedule()
+  const unexpected = 'The server responded with HTTP ' + status + ', and not with the status page.'
+  if (response.headers.get('Content-Type') === 'application/problem+json') {
+    const { code, detail = unexpected } = JSON.parse(text)
+    // Each further request would expose the token again.
+    return { failure: detail, isRefused: code === 'tls_required' }
+  }
+  const version = response.headers.get('Rollcall-Page') ?? ''
+  const parts = version !== '' && text.startsWith('[') ? JSON.parse(text) : [text]
+  const source = parts.map((part) => (typeof part === 'string' ? part : base.source.slice(...part))).join('')
+  const page = new DOMParser().parseFromString(source, 'text/html')
+  if (page.querySelector('main#rollcall') === null) return { failure: unexpected }
+  return { page, version, source, ok, isRefused: status === 401 || status === 403 }
+}
+
+function showPage({ page, version, source }) {
+  last = { version, source }
+  seenAt = Date.now()
+  adapt(page)
+  title = page.title
+  update(document.querySelector('main'), page.querySelector('main'))
+}
+
+/** Shows in the header, the notice, the title and the colours whether the page is current. */
+function showState() {
+  const isOld = !isRefused && Date.now() - seenAt > intervalMs() + GRACE_MS
+  const isOutOfDate = !asksForToken() && (failure !== '' || isOld)
+  const isLive = !asksForToken() && !isRefused && !isOutOfDate
+  const sentences = [
+    isOutOfDate && 'Out of date: last updated ' + new Date(seenAt).toLocaleString() + '.',
+    failure,
+    failure !== '' && search !== '' && 'The search is unavailable.',
+  ]
+  setText(notice, sentences.filter(Boolean).join(' '))
+  setText(live, isPaused() ? 'Paused' : isLive ? 'Live' : '')
+  setText(document.querySelector('title'), isOutOfDate ? '! out of date: rollcall at ' + location.host : title)
+  document.body.classList.toggle('out-of-date', isOutOfDate)
+  pause.hidden = isRefused || asksForToken()
+}
+
+function asksForToken() {
+  return document.getElementById('token') !== null
+}
+
+function intervalMs() {
+  return Number(document.querySelector('main').dataset.refreshMs ?? EVERY_MS)
 }
 
 function schedule() {
-  timer = setTimeout(refreshIfVisible, Number(document.querySelector('main').dataset.refreshMs ?? EVERY_MS))
+  timer = setTimeout(refreshIfVisible, intervalMs())
 }
 
 /** A hidden tab postpones its refresh until it is visible, so switching tabs adds no request. */
@@ -101,9 +145,9 @@ function nameOf(details) {
   return details.closest('section').firstChild.textContent + ' ' + details.dataset.key
 }
 
-function show(text, kind = '') {
-  if (live.textContent !== text) live.textContent = text
-  live.className = kind
+/** A screen reader would announce the same text again. */
+function setText(element, text) {
+  if (element.textContent !== text) element.textContent = text
 }
 
 function isPaused() {
@@ -114,10 +158,11 @@ pause.addEventListener('click', () => {
   const wasPaused = isPaused()
   pause.textContent = wasPaused ? 'Pause' : 'Continue'
   stop()
+  showState()
   if (wasPaused) void refresh()
-  else show('Paused at ' + seenAt.toLocaleTimeString())
 })
 document.addEventListener('visibilitychange', () => {
+  showState()
   if (isOverdue) refreshIfVisible()
 })
 document.addEventListener('click', ({ target }) => {
@@ -137,12 +182,10 @@ document.addEventListener('submit', (event) => {
   void refresh()
 })
 adapt(document)
-if (document.getElementById('token') === null) {
-  pause.hidden = false
-  show('Live')
-  schedule()
-} else if (token !== undefined) {
-  void refresh()
-}
+title = document.title
+showState()
+setInterval(showState, CHECK_AGE_MS)
+if (!asksForToken()) schedule()
+else if (token !== undefined) void refresh()
 
 ${PATCH_SCRIPT}`

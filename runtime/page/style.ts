@@ -35,7 +35,7 @@ body {
   font-variant-numeric: tabular-nums;
   overflow-wrap: anywhere;
 }
-header, footer { display: flex; gap: 16px; align-items: center; padding: 16px 0; color: var(--soft); }
+header, footer { display: flex; flex-wrap: wrap; gap: 8px 12px; align-items: center; padding: 16px 0; color: var(--soft); }
 header b { margin-right: auto; color: var(--ink); }
 footer { gap: 24px; }
 h1, h2, h3, p, ul, ol, dl, dd { margin: 0; padding: 0; }
@@ -60,6 +60,11 @@ main > * + :is(section, p) { margin-top: 16px; }
 .ok::before { content: '\\2713'; color: var(--ok); }
 .wait::before { content: '!'; color: var(--wait); }
 .bad::before { content: '\\2715'; color: var(--bad); }
+
+#notice:not(:empty) { position: sticky; top: 0; z-index: 1; margin-bottom: 16px; padding: 10px 16px; border-radius: 6px; background: var(--wait); color: var(--card); font-weight: 600; }
+.out-of-date { --ok: var(--soft); }
+.out-of-date .ok::before { content: '?'; }
+.out-of-date section { scroll-margin-top: 100px; }
 
 dl { display: grid; grid-template-columns: repeat(auto-fit, minmax(125px, 1fr)); gap: 16px; margin-top: 20px; }
 dl div { display: flex; flex-direction: column-reverse; justify-content: flex-end; }

@@ -243,7 +243,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
   it('says when the agent no longer responds, and continues when it does', async (t) => {
     const page = await open(t, await showAgent(viewOf({ count: 3 })), { expected: /ERR_INTERNET_DISCONNECTED/ })
     await page.setOfflineMode(true)
-    await page.waitForFunction('document.getElementById("live").innerText.match(/^No \\w+ since/)')
+    await page.waitForFunction('document.getElementById("notice").innerText.includes("does not respond")')
     await page.setOfflineMode(false)
     await page.waitForFunction('document.getElementById("live").innerText === "Live"')
   })
@@ -287,7 +287,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     const page = await open(t, url, { expected: /status of 40[13]/ })
     await page.type('#secret', TOKEN)
     await page.keyboard.press('Enter')
-    await page.waitForFunction(`document.getElementById('live').textContent.includes('Rotate the token')`)
+    await page.waitForFunction(`document.getElementById('notice').textContent.includes('Rotate the token')`)
     assert.equal(await page.evaluate('sessionStorage.length'), 0)
   })
 
@@ -338,7 +338,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     assert.equal(await page.title(), `✓ connected: rollcall at ${new URL(url).host}`)
     isDown = true
     await page.type('#search', 'a')
-    await page.waitForFunction('document.title.startsWith("! no response")')
+    await page.waitForFunction('document.title.startsWith("! out of date")')
   })
 
   it('of a function that is mounted in a Hono app loads its files, and takes a token', async (t) => {
