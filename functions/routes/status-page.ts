@@ -5,6 +5,7 @@ import { tokenForm, PAGE_HEADERS, renderPage } from '../../runtime/page/page.ts'
 import { REFRESH_MS } from '../../runtime/page/script.ts'
 import { searchField } from '../../runtime/page/search.ts'
 import type { Route } from '../api/app-options.ts'
+import { describeNonToken } from '../http/credentials.ts'
 import type { Reply } from '../http/problem.ts'
 import { describeWorst, listStates } from './overview.ts'
 import { describeMatches, describeTopology, readTopology, stateOf, type TopologyView } from './topology-section.ts'
@@ -24,7 +25,7 @@ export const statusPage: Route = async (caches, { request: { url }, authorizatio
   const response = await get('/v1/topologies')
   const document = (await response.json()) as { topologies: { topology: string }[]; detail: string }
   if (response.status === 401 || response.status === 403) {
-    const form = tokenForm(WANTED_TOKEN, authorization && document.detail)
+    const form = tokenForm(WANTED_TOKEN, describeRefusal(authorization, document.detail))
     return reply(response.status, form, `rollcall at ${host}`)
   }
   if (!response.ok) {
@@ -51,6 +52,15 @@ export const statusPage: Route = async (caches, { request: { url }, authorizatio
   const objects = views.filter((view) => registryOf(view)?.options.store === 'durable-object')
   const refreshMs = REFRESH_MS * Math.max(1, OBJECT_REQUESTS * objects.length)
   return reply(200, content, `${describeWorst(states)}: rollcall at ${host}`, refreshMs)
+}
+
+/** The API's messages are for a program's author: they name headers, and the config, which has only the token's hash. */
+function describeRefusal(authorization: string | undefined, detail: string): string | undefined {
+  // Another scheme is a proxy's, and not something that the reader has entered.
+  if (authorization === undefined || !/^Bearer\b/i.test(authorization)) return undefined
+  if (describeNonToken(authorization)) return 'This is not a rollcall token. Copy it again, without quotes.'
+  if (!detail.startsWith('Unknown token')) return detail
+  return 'Unknown token. Enter the token itself, not its sha256 hash from the config.'
 }
 
 function reply(status: number, content: Html, title: string, refreshMs?: number): Reply {

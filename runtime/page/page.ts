@@ -25,7 +25,10 @@ export const PAGE_HEADERS = {
   'Cache-Control': 'no-store',
 }
 
-/** Creates a status page. The files that it loads are in assets.ts. */
+/**
+ * Creates a status page. The files that it loads are in assets.ts. The script blocks rendering, so that it can hide the
+ * token form before a reader who has a token sees it.
+ */
 export function renderPage({ title, content, links, refreshMs }: PageContent): string {
   const anchors = Object.entries(links).map(([text, path]) => html`<a href="${path}">${text}</a>`)
   return sourceOf(html`<!doctype html>
@@ -35,8 +38,8 @@ export function renderPage({ title, content, links, refreshMs }: PageContent): s
 <title>${title}</title>
 <link rel="icon" href="status.svg">
 <link rel="stylesheet" href="status.css">
-<script type="module" src="status.js"></script>
-<header><b>rollcall</b><span id="live" role="status"></span><button id="pause" hidden>Pause</button></header>
+<script type="module" src="status.js" blocking="render"></script>
+<header><b>rollcall</b><span id="live" role="status"></span><button id="pause" hidden>Pause</button><button id="forget" hidden>Forget token</button></header>
 <p id="notice" role="alert"></p>
 <main id="rollcall"${refreshMs !== undefined && html` data-refresh-ms="${refreshMs}"`}>${content}</main>
 <footer>${anchors}</footer>
@@ -50,9 +53,9 @@ export function renderPage({ title, content, links, refreshMs }: PageContent): s
 export function tokenForm(wanted: Html, refusal: string | undefined): Html {
   return html`<form id="token"><h1>This page needs a token</h1>
 <p>${wanted}</p>
-${refusal !== undefined && html`<p class="bad" role="alert">${refusal}</p>`}
+<p id="refusal" class="bad" role="alert">${refusal}</p>
 <label for="secret">Token</label>
-<input id="secret" type="password" autocomplete="off" required>
+<input id="secret" type="password" autocomplete="off" required autofocus>
 <button>Show the status</button>
-<p class="soft">This tab keeps the token until you close it.</p></form>`
+<p class="soft">This tab keeps the token until you close it or choose Forget token.</p></form>`
 }

@@ -15,7 +15,7 @@ const TIMEOUT_MS = 15000
 // A discovery function takes up to 5 s if a source is slow.
 const GRACE_MS = 8000
 const CHECK_AGE_MS = 1000
-const [live, pause, notice] = ['live', 'pause', 'notice'].map((id) => document.getElementById(id))
+const [live, pause, forget, notice] = ['live', 'pause', 'forget', 'notice'].map((id) => document.getElementById(id))
 // One origin can have several functions, each below its own path.
 const TOKEN_KEY = 'rollcall token ' + location.pathname
 let token = withStorage((storage) => storage.getItem(TOKEN_KEY)) ?? undefined
@@ -42,7 +42,7 @@ async function refresh() {
   if (request !== requests) return
   failure = result.failure ?? ''
   isRefused = result.isRefused ?? false
-  if (isRefused) withStorage((storage) => storage.removeItem(TOKEN_KEY))
+  if (isRefused) forgetToken()
   else if (result.ok && token !== undefined) withStorage((storage) => storage.setItem(TOKEN_KEY, token))
   if (result.page !== undefined) showPage(result)
   showState()
@@ -82,27 +82,61 @@ function showPage({ page, version, source }) {
   adapt(page)
   title = page.title
   update(document.querySelector('main'), page.querySelector('main'))
+  document.getElementById('secret')?.focus()
 }
 
 /** Shows in the header, the notice, the title and the colours whether the page is current. */
 function showState() {
   const isOld = !isRefused && Date.now() - seenAt > intervalMs() + GRACE_MS
   const isOutOfDate = !asksForToken() && (failure !== '' || isOld)
-  const isLive = !asksForToken() && !isRefused && !isOutOfDate
   const sentences = [
     isOutOfDate && 'Out of date: last updated ' + new Date(seenAt).toLocaleString() + '.',
     failure,
     failure !== '' && search !== '' && 'The search is unavailable.',
   ]
   setText(notice, sentences.filter(Boolean).join(' '))
-  setText(live, isPaused() ? 'Paused' : isLive ? 'Live' : '')
+  setText(live, describeActivity(isOutOfDate))
   setText(document.querySelector('title'), isOutOfDate ? '! out of date: rollcall at ' + location.host : title)
   document.body.classList.toggle('out-of-date', isOutOfDate)
   pause.hidden = isRefused || asksForToken()
+  forget.hidden = token === undefined
+}
+
+function describeActivity(isOutOfDate) {
+  if (asksForToken()) return token !== undefined && failure === '' ? 'Loading' : ''
+  if (isPaused()) return 'Paused'
+  return isRefused || isOutOfDate ? '' : 'Live'
 }
 
 function asksForToken() {
   return document.getElementById('token') !== null
+}
+
+function forgetToken() {
+  token = undefined
+  withStorage((storage) => storage.removeItem(TOKEN_KEY))
+}
+
+/** Empties the field, so that a second attempt is not appended to the first, which the reader cannot see. */
+function submitToken() {
+  const field = document.getElementById('secret')
+  const entered = field.value.trim()
+  field.value = ''
+  field.focus()
+  const mistake = describeMistake(entered)
+  setText(document.getElementById('refusal'), mistake)
+  if (mistake !== '') return
+  token = entered
+  void refresh()
+}
+
+/** A token is printable ASCII. fetch rejects most other characters in a header, which would look like an outage. */
+function describeMistake(entered) {
+  const index = entered.search(/[^!-~]/)
+  if (index === -1) return ''
+  const code = 'U+' + entered.codePointAt(index).toString(16).toUpperCase().padStart(4, '0')
+  const advice = 'Copy it again, without quotes, spaces or invisible characters.'
+  return 'The token has an invalid character (' + code + ') at position ' + (index + 1) + '. ' + advice
 }
 
 function intervalMs() {
@@ -178,14 +212,23 @@ document.addEventListener('input', ({ target }) => {
 })
 document.addEventListener('submit', (event) => {
   event.preventDefault()
-  token = document.getElementById('secret').value.trim()
-  void refresh()
+  submitToken()
+})
+forget.addEventListener('click', () => {
+  stop()
+  forgetToken()
+  location.reload()
 })
 adapt(document)
 title = document.title
 showState()
 setInterval(showState, CHECK_AGE_MS)
-if (!asksForToken()) schedule()
-else if (token !== undefined) void refresh()
+if (!asksForToken()) {
+  schedule()
+} else if (token !== undefined) {
+  // A browser sends no token when it loads a page, so the form comes back only if the stored one is refused.
+  document.getElementById('token').hidden = true
+  void refresh()
+}
 
 ${PATCH_SCRIPT}`

@@ -142,6 +142,7 @@ small { font-size: inherit; }
 .matrix .unknown { fill: var(--page); }
 
 form { display: grid; gap: 12px; max-width: 420px; margin: 8vh auto; }
+form[hidden], #refusal:empty { display: none; }
 form h1 { font-size: 20px; }
 
 @media (max-width: 559px) {
