@@ -3,7 +3,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { describeError } from '../../../core/common/error.ts'
 import { ASSETS } from '../../../runtime/page/assets.ts'
-import { type Html, html } from '../../../runtime/page/html.ts'
+import { type Html, html, SYMBOLS } from '../../../runtime/page/html.ts'
 import { tokenForm, PAGE_HEADERS, renderPage } from '../../../runtime/page/page.ts'
 import { type AgentResponse, json } from '../respond.ts'
 import type { StatusView } from '../../status/view.ts'
@@ -12,7 +12,7 @@ import { sourceIdsOf } from '../../status/describe-source.ts'
 import { statusOf } from '../../status/status.ts'
 import { createHistory } from './changes.ts'
 import { drawMesh } from './mesh.ts'
-import { renderStatus } from './status.ts'
+import { kindOfHeadline, renderStatus } from './status.ts'
 
 /** Who requests the page. `admitted` may read it. `elsewhere` is a remote caller of an agent that has no `agent.token`. */
 type PageReader = 'admitted' | 'without-token' | 'wrong-token' | 'elsewhere'
@@ -48,7 +48,7 @@ export async function servePage(
       mesh,
       search: query.get('q') ?? '',
     })
-    const page = pageResponse(200, `${status.health.status === 'true' ? '' : '✕ '}${status.self}`, content)
+    const page = pageResponse(200, `${SYMBOLS[kindOfHeadline(status, mesh)]} ${status.self}`, content)
     const base = query.get('have')
     if (base === null) return page
     const { version, changes } = history(page.body, base)

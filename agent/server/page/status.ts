@@ -95,14 +95,20 @@ function describeHealth(status: AgentStatus, mesh: StatusOptions['mesh']): Html 
   if (health.status !== 'true') return html`<p class="bad">${health.message}</p>${paused && PAUSED}`
   const state = groups.length > 0 ? `There are ${groups.length} groups, each a cluster of its own` : role.words.ready
   const summary = `${state}: ${describeConnected(status, role)}`
+  const kind = kindOfHeadline(status, mesh)
+  return html`<p class="${kind}">${summary}${kind === 'bad' && ', but the mesh has a fault'}.</p>${paused && PAUSED}`
+}
+
+/** The style of the page's headline, whose symbol the title has too. */
+export function kindOfHeadline(status: AgentStatus, mesh: StatusOptions['mesh']): 'ok' | 'wait' | 'bad' {
+  if (status.missing.length > 0 || status.health.status !== 'true') return 'bad'
   const { connected, total } = countConnected(status)
+  if (connected < total) return 'wait'
   // Only the survey sees the connections between other nodes.
   const hasOtherFault =
-    connected === total &&
-    typeof mesh !== 'string' &&
-    mesh.groups.some(({ report }) => !isFullyConnected(report) && report.nodes.length > 0)
-  const kind = hasOtherFault ? 'bad' : connected < total || paused ? 'wait' : 'ok'
-  return html`<p class="${kind}">${summary}${hasOtherFault && ', but the mesh has a fault'}.</p>${paused && PAUSED}`
+    typeof mesh !== 'string' && mesh.groups.some(({ report }) => !isFullyConnected(report) && report.nodes.length > 0)
+  if (hasOtherFault) return 'bad'
+  return status.paused ? 'wait' : 'ok'
 }
 
 function listSources(topology: string, ids: readonly string[], status: AgentStatus): Html {

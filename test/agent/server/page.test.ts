@@ -67,8 +67,15 @@ test('the header has no tick while only the survey sees a missing connection', a
   const survey = { ...view.survey, report: async () => ({ ...report, missingConnections: 1, nodes }) }
   assertHas(
     await read({ ...view, survey }),
+    '<title>✕ ',
     '"bad">This node is ready: 2 of 2 peers connected, but the mesh has a fault.',
   )
+})
+
+test('the title has the symbol of the headline', async () => {
+  assertHas(await read(controllerOf({ count: 4 })), '<title>✓ rollcall@ops')
+  assertHas(await read(controllerOf({ count: 4, down: [2] })), '<title>! rollcall@ops')
+  assertHas(await read(controllerOf({ count: 3, down: [0, 1, 2] })), '<title>✕ rollcall@ops')
 })
 
 test('the page counts an address without a member as a node, and shows its cause', async () => {
