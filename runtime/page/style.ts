@@ -86,6 +86,7 @@ h2 + details { border-top: 0; }
 .names li { break-inside: avoid; }
 .names time { display: block; font-size: 13px; }
 #search { width: 100%; margin-bottom: 12px; }
+p + #search { margin-top: 12px; }
 .overview { display: grid; gap: 4px 24px; grid-template-columns: repeat(auto-fill, minmax(min(320px, 100%), 1fr)); margin-top: 12px; }
 .overview a { font-weight: 600; line-height: 24px; }
 .overview span { margin-left: 4px; color: var(--soft); }

@@ -25,6 +25,7 @@ const LABELS = {
 }
 
 const PAUSED = html`<p class="wait">The agent is paused. It will not connect or disconnect nodes until you run <code>rollcall resume</code>.</p>`
+const LAST_KNOWN = html`<p class="wait">Out of date: these are the last known connections.</p>`
 
 /** What the status page of an agent shows besides its status. */
 interface StatusOptions {
@@ -41,10 +42,11 @@ export function renderStatus(status: AgentStatus, options: StatusOptions): Html 
   const { self, peers, events, at: now } = status
   const { sources, mesh, search } = options
   const labels = LABELS[roleOf(status.controller).kind]
+  const isOutOfDate = !isUpToDate(status)
   return html`${summarize(status, options)}
-<div class="columns"><div>
+<div class="columns"><div${isOutOfDate && html` class="out-of-date"`}>
 ${listPairs(peers, now)}${listUnnamed(status.unnamed)}${listRemovals(peers, now)}
-<section data-key="peers"><h2>${labels.peers}</h2>${searchField('Search by name, address or error', search)}${search.trim() === '' ? listPeers(peers, now) : listFound(peers, { search, mesh, now })}</section>
+<section data-key="peers"><h2>${labels.peers}</h2>${isOutOfDate && LAST_KNOWN}${searchField('Search by name, address or error', search)}${search.trim() === '' ? listPeers(peers, now) : listFound(peers, { search, mesh, now })}</section>
 <section data-key="mesh"><h2>Mesh</h2>${typeof mesh === 'string' ? html`<p class="soft">${mesh}</p>` : describeDrawn(mesh, { self, now })}</section>
 </div><div>
 <section><h2>Sources</h2>${Object.entries(sources).map(([topology, ids]) => listSources(topology, ids, status))}</section>

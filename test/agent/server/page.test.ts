@@ -90,6 +90,8 @@ test('the page does not count connections while the node does not respond', asyn
   const page = await read({ ...viewOf({ count: 5 }), linksError: { code: 'not_registered', message: 'it is down' } })
   assert.match(page, /Peers connected<\/dt><dd class="bad">unknown/)
   assert.match(page, /last known: formed, 4 of 4 peers connected/)
+  assert.match(page, /class="out-of-date">.*Peers of this node.*last known connections.*Mesh/s)
+  assert.doesNotMatch(await read(viewOf({ count: 5 })), /out.of.date/i)
 })
 
 test('the page shows an error once, with the names of all peers that have it', async () => {
