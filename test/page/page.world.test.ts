@@ -1,12 +1,9 @@
 import assert from 'node:assert/strict'
 import { exec } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
 import { networkInterfaces } from 'node:os'
-import { after, before, describe, it, type TestContext } from 'node:test'
+import { describe, it } from 'node:test'
 import { promisify } from 'node:util'
-import type { AxeResults } from 'axe-core'
-import type { Browser, Page } from 'puppeteer-core'
 import type { StatusView } from '../../agent/status/view.ts'
 import { serveHealth } from '../../agent/server/http.ts'
 import { parseConfig } from '../../core/config/config.ts'
@@ -19,9 +16,9 @@ import { createFakeLog } from '../support/fakes.ts'
 import { functionOf } from '../support/function-views.ts'
 import { createPlainHttpGuard } from '../../functions/http/plain-http.ts'
 import { missingPrograms } from '../support/programs.ts'
-import { startBrowser } from '../support/browser.ts'
 import { isFull } from '../support/suites.ts'
 import { controllerOf, viewOf } from '../support/page-views.ts'
+import { checkScreens, refresh, shows, text, useBrowser, violations } from './chromium.ts'
 
 const TOKEN = 'the-token-of-this-test'
 const ORIGIN = { file: 'test', env: {} }
@@ -34,19 +31,7 @@ const [outward] = Object.values(networkInterfaces()).flatMap((addresses = []) =>
 )
 
 describe('the status page in Chromium', { skip: missingPrograms('chromium'), timeout: 300_000 }, () => {
-  let browser: Browser
-  let close: () => Promise<void>
-  let axe: string
-  // The servers run until the browser is closed: a page that still loads something would write an error.
-  const servers: (() => unknown)[] = []
-  before(async () => {
-    ;({ browser, close } = await startBrowser())
-    axe = await readFile(new URL(import.meta.resolve('axe-core/axe.min.js')), 'utf8')
-  })
-  after(async () => {
-    await close()
-    await Promise.all(servers.map((stop) => stop()))
-  })
+  const { open, servers } = useBrowser()
 
   async function showAgent(view: StatusView, host = '127.0.0.1'): Promise<string> {
     const token = host === '127.0.0.1' ? undefined : TOKEN
@@ -60,48 +45,6 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     const served = await serve({ config: parseConfig(raw, ORIGIN), port: 0, log: createFakeLog() })
     servers.push(served.close)
     return served.url
-  }
-
-  /** Opens a page. The test fails if the page writes an error, for example about its Content-Security-Policy. */
-  async function open(t: TestContext, url: string, { expected = /^$/ } = {}): Promise<Page> {
-    const page = await browser.newPage()
-    const errors: string[] = []
-    page.on('console', (message) => errors.push(message.text()))
-    page.on('pageerror', (error) => errors.push(String(error)))
-    t.after(async () => {
-      await page.close()
-      assert.deepEqual(
-        errors.filter((text) => !expected.test(text)),
-        [],
-      )
-    })
-    await page.goto(url)
-    return page
-  }
-
-  async function violations(page: Page): Promise<string[]> {
-    const { violations } = (await page.evaluate(`${axe}; axe.run()`)) as AxeResults
-    return violations.map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html).join(' ')}`.slice(0, 300))
-  }
-
-  const text = (page: Page) => page.evaluate('document.querySelector("main").innerText') as Promise<string>
-  const fits = (page: Page) => page.evaluate('document.documentElement.scrollWidth <= innerWidth')
-
-  const shows = (page: Page, part: string) =>
-    page.waitForFunction(`document.querySelector("main").innerText.includes("${part}")`)
-  /** Makes the page refresh itself now, by Pause and Continue. The focus stays where it is. */
-  const refresh = (page: Page) => page.evaluate('document.getElementById("pause").click();'.repeat(2))
-
-  async function checkScreens(page: Page): Promise<void> {
-    for (const [theme, width] of [
-      ['light', 360],
-      ['dark', 1280],
-    ] as const) {
-      await page.emulateMediaFeatures([{ name: 'prefers-color-scheme', value: theme }])
-      await page.setViewport({ width, height: 900 })
-      assert.equal(await fits(page), true, `${width} px`)
-      assert.deepEqual(await violations(page), [], theme)
-    }
   }
 
   for (const count of [3, 15]) {
