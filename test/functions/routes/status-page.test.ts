@@ -23,7 +23,7 @@ const strange = looking(async (_options, { now }) => {
   return { source: 'dns', at: now(), outcome: 'partial', reason: '<b>cut</b>', members }
 })
 
-const pageOf = async (app, q = '') => await (await app.request(`/?${new URLSearchParams({ q })}`)).text()
+const pageOf = async (app, q = '') => await (await app.request(`/?q=${encodeURIComponent(q)}`)).text()
 const rowsOf = (page: string) => page.match(/(?<=<li data-key=")[^"]+@[^"]+/g)
 
 function appWith(auth: Config['auth'], source = strange) {
@@ -218,4 +218,49 @@ test('the search finds a member by its address or its port', async () => {
   for (const search of ['localhost:4002', '4002']) {
     assert.deepEqual(rowsOf(await pageOf(app, search)), ['b@h'])
   }
+})
+
+/** A registry in which, of these services, only the first `running` ones have renewed in the last minute. */
+async function afterCrash(nodes: string[], running: number, policy = {}) {
+  const { app, clock, put } = setUp({ routes: pageRoutes, policy })
+  for (let round = 0; round < 12; round++) {
+    clock.pass(10_000)
+    for (const [index, node] of nodes.slice(0, round < 6 ? undefined : running).entries()) {
+      await put(node, { id: '1', address: { host: 'h', port: 4001 + index }, connectionless: true })
+    }
+  }
+  return app
+}
+
+test('a lost node comes before the members, with its address and its last renewal', async () => {
+  const page = await pageOf(await afterCrash(['a@h', 'b@h'], 1))
+  assert.match(page, /<title>✕ degraded/)
+  assert.match(page, /"bad">b@h<\/b><span>h:4002, lost, last renewed 1 min ago.*"ok">a@h/s)
+})
+
+test('a loss that is only a remark is not red', async () => {
+  const page = await pageOf(await afterCrash(['a@h', 'b@h'], 1, { minPeers: 0 }))
+  assert.match(page, /connected, 1 lost, 1 member<.*"wait">b@h/s)
+})
+
+test('a topology whose members have all died lists them in numeric order, and does not look new', async () => {
+  const nodes = ['api-2@h', 'api-9@h', 'api-10@h']
+  const app = await afterCrash(nodes, 0)
+  assert.deepEqual(rowsOf(await pageOf(app)), nodes)
+  assert.doesNotMatch(await pageOf(app), /Register the first node|<title>✓/)
+  assert.deepEqual(rowsOf(await pageOf(app, 'h:4002')), ['api-9@h'])
+})
+
+test('an empty registry does not look new while its health cannot be read', async () => {
+  const { app } = setUp()
+  const caches = [{ topology: 'web', config: { sources: [{ kind: 'registry', options: {} }] } }]
+  const get = async (path: string) => (path.includes('/health') ? Response.error() : await app.request(path))
+  const { body } = await statusPage(caches, { request: new Request('http://localhost/'), get })
+  assert.match(body, /<title>! unknown.*health could not be read/s)
+  assert.doesNotMatch(body, /Register the first node/)
+})
+
+test('a search without a match says so, and keeps the state of each topology', async () => {
+  const page = await pageOf(await functionOf({ count: 3, fault: 'out' }), 'nothing')
+  assert.match(page, /degraded, 3 members.*No node matches/s)
 })
