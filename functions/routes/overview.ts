@@ -28,7 +28,7 @@ export function listStates(states: readonly TopologyState[], isSearch: boolean):
   return html`<ul class="overview">${sorted.map((state) => describeState(state, isSearch))}</ul>`
 }
 
-/** The `id` of a topology's section. The prefix keeps a topology named `search` or `token` apart from those elements. */
+/** The `id` of a topology's section. The prefix avoids a clash if a topology is named `search` or `token`. */
 export function sectionIdOf(topology: string): string {
   return `topology-${topology}`
 }

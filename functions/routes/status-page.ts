@@ -54,7 +54,7 @@ export const statusPage: Route = async (caches, { request: { url }, authorizatio
   return reply(200, content, `${describeWorst(states)}: rollcall at ${host}`, refreshMs)
 }
 
-/** The API's messages are for a program's author: they name headers, and the config, which has only the token's hash. */
+/** The API's messages would mislead here: they point to headers, and to the config, which has only a hash. */
 function describeRefusal(authorization: string | undefined, detail: string): string | undefined {
   // Another scheme is a proxy's, and not something that the reader has entered.
   if (authorization === undefined || !/^Bearer\b/i.test(authorization)) return undefined

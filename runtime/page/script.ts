@@ -1,4 +1,5 @@
 import { PATCH_SCRIPT } from './patch-script.ts'
+import { TOKEN_SCRIPT } from './token-script.ts'
 
 /** The default time between two refreshes, in ms. A node renews about every 10.5 s, so a page costs less than one. */
 export const REFRESH_MS = 12_000
@@ -117,28 +118,6 @@ function forgetToken() {
   withStorage((storage) => storage.removeItem(TOKEN_KEY))
 }
 
-/** Empties the field, so that a second attempt is not appended to the first, which the reader cannot see. */
-function submitToken() {
-  const field = document.getElementById('secret')
-  const entered = field.value.trim()
-  field.value = ''
-  field.focus()
-  const mistake = describeMistake(entered)
-  setText(document.getElementById('refusal'), mistake)
-  if (mistake !== '') return
-  token = entered
-  void refresh()
-}
-
-/** A token is printable ASCII. fetch rejects most other characters in a header, which would look like an outage. */
-function describeMistake(entered) {
-  const index = entered.search(/[^!-~]/)
-  if (index === -1) return ''
-  const code = 'U+' + entered.codePointAt(index).toString(16).toUpperCase().padStart(4, '0')
-  const advice = 'Copy it again, without quotes, spaces or invisible characters.'
-  return 'The token has an invalid character (' + code + ') at position ' + (index + 1) + '. ' + advice
-}
-
 function intervalMs() {
   return Number(document.querySelector('main').dataset.refreshMs ?? EVERY_MS)
 }
@@ -212,7 +191,10 @@ document.addEventListener('input', ({ target }) => {
 })
 document.addEventListener('submit', (event) => {
   event.preventDefault()
-  submitToken()
+  const entered = takeToken()
+  if (entered === undefined) return
+  token = entered
+  void refresh()
 })
 forget.addEventListener('click', () => {
   stop()
@@ -231,4 +213,5 @@ if (!asksForToken()) {
   void refresh()
 }
 
+${TOKEN_SCRIPT}
 ${PATCH_SCRIPT}`
