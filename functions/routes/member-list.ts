@@ -37,7 +37,9 @@ export function listMembers(
 export function listExpired(health: HealthDocument | undefined, search: string): Html | undefined {
   const matches = matcherOf(search)
   const lost = new Map(health?.lost?.map((each) => [each.node, each]))
-  const expired = health?.expired?.map((node): ExpiredNode => lost.get(node) ?? { node }) ?? []
+  // A loss is not in `expired` while an outage of the function could explain it.
+  const names = new Set([...lost.keys(), ...(health?.expired ?? [])])
+  const expired = Array.from(names, (node): ExpiredNode => lost.get(node) ?? { node })
   const found = inAddressOrder(expired).filter(({ node, address }) =>
     matches([node, address && formatHostPort(address), 'expired', lost.has(node) ? 'lost' : undefined]),
   )
@@ -58,7 +60,7 @@ function describeExpired({ node, address, ageMs }: ExpiredNode, isFault: boolean
   const isLost = ageMs !== undefined
   const facts = [
     address && formatHostPort(address),
-    isLost ? `lost, last renewed ${describeDuration(ageMs)} ago` : 'still connected',
+    isLost ? `lost, last renewed ${describeDuration(ageMs)} ago` : 'no lease',
   ]
   const name = html`<b class="${isLost && isFault ? 'bad' : 'wait'}">${node}</b>`
   return html`<li data-key="${node}">${name}<span>${facts.filter(Boolean).join(', ')}</span></li>`

@@ -49,11 +49,12 @@ export function stateOf({ topology, health, list }: TopologyView): TopologyState
 /** The whole section of a topology: its verdict, lost nodes, mesh, sources and members. */
 export function describeTopology({ topology, health, list }: TopologyView, options: SectionOptions): Html {
   if (typeof list === 'string') return section(topology, html`<p class="bad">${list}</p>`)
+  const expired = listExpired(health, '')
   // Without the health, an empty registry may as well have lost all its members.
-  const isNew = options.hasRegistry && list.members.length === 0 && health !== undefined && !health.expired
+  const isNew = options.hasRegistry && list.members.length === 0 && health !== undefined && expired === undefined
   const parts = [
     health ? describeVerdict(health) : NO_HEALTH,
-    listExpired(health, ''),
+    expired,
     health && drawHealth(health),
     describeSources(list),
     isNew ? describeStart(topology, options) : listMembers(list, health, ''),

@@ -12,6 +12,7 @@ import { statusPage } from '../../../functions/routes/status-page.ts'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { createFakeLog, looking } from '../../support/fakes.ts'
 import { functionOf } from '../../support/function-views.ts'
+import { reportOf } from '../../support/reports.ts'
 import { topologiesOf } from '../../support/scripted.ts'
 import { setUp } from '../registry/registry-app.ts'
 
@@ -235,7 +236,7 @@ async function afterCrash(nodes: string[], running: number, policy = {}) {
 test('a lost node comes before the members, with its address and its last renewal', async () => {
   const page = await pageOf(await afterCrash(['a@h', 'b@h'], 1))
   assert.match(page, /<title>✕ degraded/)
-  assert.match(page, /"bad">b@h<\/b><span>h:4002, lost, last renewed 1 min ago.*"ok">a@h/s)
+  assert.match(page, /"bad">b@h<\/b><span>h:4002, lost, last renewed 60 s ago.*"ok">a@h/s)
 })
 
 test('a loss that is only a remark is not red', async () => {
@@ -263,4 +264,13 @@ test('an empty registry does not look new while its health cannot be read', asyn
 test('a search without a match says so, and keeps the state of each topology', async () => {
   const page = await pageOf(await functionOf({ count: 3, fault: 'out' }), 'nothing')
   assert.match(page, /degraded, 3 members.*No node matches/s)
+})
+
+test('a node that is still connected without a lease is listed, and not called lost', async () => {
+  const { app, clock, put } = setUp({ routes: pageRoutes })
+  for (let round = 0; round < 60; round++) {
+    clock.pass(10_000)
+    await put('a@h', { id: '1', report: { ...reportOf('a@h', ['a@h']), delisted: ['b@h'] } })
+  }
+  assert.match(await pageOf(app), /"wait">b@h<\/b><span>no lease</)
 })
