@@ -86,7 +86,7 @@ function section(topology: string, content: Html): Html {
 
 function linkDocuments(topology: string): Html {
   const path = pathOf(topology).slice(1)
-  return html`<p><a href="${path}/health">Health</a> and <a href="${path}/members">members</a> as JSON</p>`
+  return html`<p><a href="${path}/health?strict=false">Health</a> and <a href="${path}/members">members</a> as JSON</p>`
 }
 
 /** The script corrects the origin: behind a proxy only the browser knows it. */
