@@ -11,6 +11,8 @@ export interface SourceSummary {
   readonly outcome: Observation['outcome']
   /** Whether it has responded with no member. */
   readonly isEmpty: boolean
+  /** Whether it is a registry that is empty because it has lost its nodes. */
+  readonly hasLostAll?: boolean | undefined
   /** Its own error or reason, as the list of members has it. */
   readonly cause?: string | undefined
 }
@@ -60,9 +62,10 @@ function reasonOf(code: HealthReason['code'], fact: string, sources: readonly So
 }
 
 /** One sentence, unless the source has a complete list with members. */
-function describeSource({ id, isRegistry, outcome, isEmpty, cause }: SourceSummary): string[] {
+function describeSource({ id, isRegistry, outcome, isEmpty, hasLostAll, cause }: SourceSummary): string[] {
   const because = cause ? `: ${cause.replace(/\.$/, '')}.` : '.'
   if (outcome === 'failed') return [`The ${id} source failed${because}`]
+  if (hasLostAll) return ['The leases of all registered nodes have expired.']
   if (isEmpty) return [isRegistry ? NONE_REGISTERED : `The ${id} source lists no node${because}`]
   return outcome === 'partial' ? [`The ${id} source is partial${because}`] : []
 }

@@ -53,12 +53,13 @@ export function withRefusal(health: Health, refusal: string | undefined): Health
 export function withExpiredNodes(health: Health, { lost: all, unstored }: ExpiredNodes, input: HealthInput): Health {
   const delisted = new Set(findDelisted(health, input))
   if (all.length + unstored.length + delisted.size === 0) return health
+  const collator = new Intl.Collator('en', { numeric: true })
   // Another source may list such a node, and the reports then show whether it runs.
   const members = new Set(health.members.map(({ node }) => node))
-  const lost = all.filter(({ node }) => !members.has(node)).sort((a, b) => (a.node < b.node ? -1 : 1))
+  const lost = all.filter(({ node }) => !members.has(node)).sort((a, b) => collator.compare(a.node, b.node))
   const confirmed = lost.filter(({ isConfirmed }) => isConfirmed)
   const names = new Set([...confirmed.map(({ node }) => node), ...unstored, ...delisted])
-  const expired = [...names].filter((node) => !members.has(node)).sort()
+  const expired = [...names].filter((node) => !members.has(node)).sort(collator.compare)
   const faulty = new Set(confirmed.flatMap(({ node, canLeave }) => (canLeave && input.minPeers !== 0 ? node : [])))
   const { faults = [], remarks = [] } = Object.groupBy(expired, (node) => (faulty.has(node) ? 'faults' : 'remarks'))
   const faultReasons = describeExpired(faults, delisted).map(withAcknowledgeAdvice)

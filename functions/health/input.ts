@@ -63,5 +63,7 @@ function summaryOf(
   if (last === undefined) return { ...known, outcome: 'failed', cause: NO_RESPONSE_YET.message }
   if (last.outcome === 'failed') return { ...known, outcome: 'failed', cause: last.error.message }
   if (isOutdated(source, cache, now)) return { ...known, outcome: 'partial', cause: 'its last response is outdated' }
-  return { ...known, outcome: last.outcome, isEmpty: last.members.length === 0, cause: last.reason }
+  const isEmpty = last.members.length === 0
+  const hasLostAll = isEmpty && known.isRegistry && registry?.expired(() => true).lost.length !== 0
+  return { ...known, outcome: last.outcome, isEmpty, hasLostAll, cause: last.reason }
 }

@@ -193,6 +193,6 @@ describe("a function's log", () => {
     clock.pass(120_000)
     await app.request('/v1/topologies/web/health')
     const verdicts = changes().filter((line) => line.includes(' health_'))
-    assert.match(verdicts.join('\n'), /^info health_unknown: .*No node is registered.*$/)
+    assert.match(verdicts.join('\n'), /^info health_unknown: .*all registered nodes have expired\.$/)
   })
 })

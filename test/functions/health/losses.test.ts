@@ -243,7 +243,8 @@ describe('a loss', () => {
     const { app, kill, run, verdict } = await startCluster('ab')
     kill('ab')
     await run(70)
-    const { status, lost } = await (await app.request(`${TOPOLOGY}/health`)).json()
+    const { status, message, lost } = await (await app.request(`${TOPOLOGY}/health`)).json()
+    assert.match(message, /The leases of all registered nodes have expired\.$/)
     assert.deepEqual([status, lost.map(({ node }) => node)], ['unknown', ['a@h', 'b@h']])
     await run(30)
     assert.equal(await verdict(), 'degraded a b')
@@ -302,5 +303,6 @@ it('a store keeps only the latest losses of a crash loop', async () => {
   }
   const { leases } = await store.current.read()
   assert.deepEqual([leases.length, leases.some(({ member }) => member.node === 'n0@h')], [MAX_LOSSES + 1, false])
-  assert.equal((await (await app.request(`${TOPOLOGY}/health`)).json()).lost.length, 1_000)
+  const { lost, expired } = await (await app.request(`${TOPOLOGY}/health`)).json()
+  assert.deepEqual([lost.length, lost[1].node, expired[1]], [1_000, 'n2@h', 'n2@h'])
 })

@@ -119,7 +119,7 @@ describe('a crash is red until its replacement, and a deploy or a scale-down nev
     for (const kind of Object.keys(KINDS)) {
       const name = `${host} with ${kind}`
       const register = USUAL.includes(name) ? it : itInFullRun
-      register(`on ${name}`, { skip }, (t) => runStory(t, host, kind))
+      void register(`on ${name}`, { skip }, (t) => runStory(t, host, kind))
     }
   }
 })
