@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { LOSS_MS } from '../../core/api/lease.ts'
 import { openDynamodbStore } from '../../functions/stores/dynamodb.ts'
 import { createTable, CREDENTIALS } from '../peers/aws/dynamodb-table.ts'
 import { startMoto } from '../peers/aws/moto.ts'
@@ -39,7 +40,7 @@ test('DynamoDB deletes a former node, unless it has registered again since the r
   await createTable(moto.url, 'leases')
   const registry = { store: 'dynamodb', table: 'leases', endpoint: moto.url }
   const writer = createInstance(registry, { dynamodb: openDynamodbStore }, 'web')
-  const later = 10 * TTL_MS
+  const later = LOSS_MS + 10 * TTL_MS
   for (const node of ['gone@h', 'returns@h']) await writer.claim({ node, id: 'old' }, 0)
   await writer.claim({ node: 'keeper@h', id: '1' }, later)
 
