@@ -18,6 +18,8 @@ export interface Loss {
 const OVERLAP_MS = 300_000
 // Nodes that have started closer together than this belong to one deploy, so neither replaces the other.
 const GENERATION_MS = 60_000
+// If thousands of young nodes die together, to compare each with all others would take most of a second.
+const MAX_COMPARED = 50
 
 /** Lists the losses of the last hour, and finds a successor for as many as possible. */
 export function findLosses(leases: readonly Lease[], at: RegistryInstant): Loss[] {
@@ -28,15 +30,20 @@ export function findLosses(leases: readonly Lease[], at: RegistryInstant): Loss[
     .filter((lease) => !lease.gateway && used.get(lease.member.node) !== firstAtOf(lease))
     .sort((a, b) => firstAtOf(a) - firstAtOf(b))
   // The loss that needs the youngest successor chooses first. Whoever is young enough for it is so for the rest too.
-  const youngEnough: Lease[] = []
+  const running: Lease[] = []
+  const ended: Lease[] = []
   return expired
     .sort((a, b) => earliestSuccessorAt(b) - earliestSuccessorAt(a))
     .map((lease) => {
       if (lease.replacedBy) return { lease }
       const first = candidates.findLastIndex((each) => firstAtOf(each) < earliestSuccessorAt(lease)) + 1
-      for (const each of candidates.splice(first).reverse()) youngEnough.push(each)
-      const index = youngEnough.findLastIndex((each) => hasOutlived(each, lease, at))
-      return index === -1 ? { lease } : { lease, successor: youngEnough.splice(index, 1)[0] }
+      for (const each of candidates.splice(first).reverse()) {
+        const isRunning = !each.left && remainingMs(each, at) > 0
+        if (isRunning) running.push(each)
+        else ended.push(each)
+      }
+      const index = ended.slice(0, MAX_COMPARED).findIndex((each) => hasOutlived(each, lease))
+      return { lease, successor: index === -1 ? running.pop() : ended.splice(index, 1)[0] }
     })
 }
 
@@ -71,9 +78,8 @@ function earliestSuccessorAt(lost: Lease): number {
 }
 
 /** A node that has died together with the lost one, or has left before it, has not taken its place. */
-function hasOutlived(member: Lease, lost: Lease, at: RegistryInstant): boolean {
+function hasOutlived(member: Lease, lost: Lease): boolean {
   if (firstAtOf(member) > renewedAt(lost)) return true
-  if (!member.left && remainingMs(member, at) > 0) return true
   // The last renewals of two nodes that end together are up to half a TTL apart.
   return member.expiresAt > lost.expiresAt + lost.ttlMs / 2
 }
