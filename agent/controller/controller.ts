@@ -61,7 +61,7 @@ import {
 import { type ClusterContext, createNodeTable, type NodeTable, notListed } from './node-table.ts'
 import { createLostPairs } from './lost-pairs.ts'
 import { createRelayScan } from './names/relayed-scan.ts'
-import { describeHealed, reviewSides } from './joins/healed-partitions.ts'
+import { createPartitionTracker, describeHealed } from './joins/healed-partitions.ts'
 import { createManualRemovals, type ManualRemovals, ownedElsewhere, removeNode } from './removals.ts'
 import { followRotation } from './connections/cookie-rotation.ts'
 import type { NodeGroup } from './node-group.ts'
@@ -135,9 +135,13 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
   }
   const context: ClusterContext = { table, facts, cookies, settings, clock, signal }
   const lostPairs = createLostPairs()
+  const partitions = createPartitionTracker(table, clock.now)
   const connections = createHiddenConnections(context, {
     connector,
-    onNodedown: lostPairs.note,
+    onNodedown(node, peer, reason) {
+      lostPairs.note(node, peer, reason)
+      partitions.noteLoss(node, peer)
+    },
     onRestart: (node) => leaveNotices.note(node, 'stays'),
   })
   const removals = createManualRemovals(context, { connections, leaveNotices })
@@ -149,9 +153,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
   const marks = createJoinedMarks(context, { log, onChange: noteChange })
 
   function reportPartitions(group: NodeGroup): void {
-    const { sides, healed } = reviewSides(group, clock.now())
-    for (const [record, side] of sides) table.noteSide(record, side)
-    for (const each of healed)
+    for (const each of partitions.review(group, { isConnecting: joins.isConnecting(group) }))
       emitEvent(log, { type: 'partition_healed', sides: each.sides, durationMs: each.durationMs }, describeHealed(each))
   }
 

@@ -177,7 +177,7 @@ export interface NodeRecord extends NodeProgress {
   readonly stoppingAt?: number | undefined
   /** When this incarnation acknowledged `rollcall_joined`, or reported that it has the term. */
   readonly joinedAt?: number | undefined
-  /** Where this incarnation was last seen, once it has joined. */
+  /** Where this incarnation was last seen, once it has run as part of a cluster. */
   readonly side?: PartitionSide | undefined
   /** Undefined while it is connected, and until an attempt has ended. */
   readonly failure?: Seen<Failure> | undefined
