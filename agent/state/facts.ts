@@ -16,7 +16,9 @@ export interface Facts {
   readonly now: number
   readonly self: NodeName
   readonly role: Role
-  readonly topologies: Readonly<Record<string, Pick<TopologyConfig, 'policy' | 'sources' | 'hosts' | 'intervalMs'>>>
+  readonly topologies: Readonly<
+    Record<string, Pick<TopologyConfig, 'policy' | 'sources' | 'hosts' | 'intervalMs' | 'groupBy'>>
+  >
   /** The last result of `plan()`, unchanged, and what it has thrown since. */
   readonly plan: Plan | undefined
   readonly planError?: ErrorInfo | undefined

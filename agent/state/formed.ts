@@ -2,7 +2,8 @@
 //
 // 1. It has enough nodes, which `plan()` checks (`isFormed` in core/plan/report.ts). Every source has responded, and
 //    the node has `minPeers` peers, 1 by default. Without `minPeers`, a node that has no peer to connect is enough.
-// 2. At a controller, one group is a cluster and none is broken (groups.ts).
+// 2. At a controller, one group is a cluster and none is broken. Without `groupBy`, fewer than three nodes are each
+//    alone in their group (groups.ts).
 // 3. It does not lack nodes that a failing source has lost track of (sightings.ts).
 // 4. A node that was never formed is not outnumbered by running nodes that it cannot connect to. New nodes with the
 //    same wrong cookie connect to each other, so one peer does not show that it has joined.
@@ -19,7 +20,7 @@ import type { PlanTopologyReport } from '../../core/plan/types.ts'
 import type { GroupReport } from './agent-plan.ts'
 import type { Facts, Sighting } from './facts.ts'
 import { listWithCodes, whyNotFormed } from './formation.ts'
-import { judgeGroups } from './groups.ts'
+import { judgeGroups, whyLeftApart } from './groups.ts'
 import { membersOf } from './members.ts'
 import { countConnected, isMissing, type Roster } from './peers.ts'
 import { isAbsent } from './reach.ts'
@@ -55,6 +56,8 @@ export function judgeFormed(topology: string, evidence: Evidence): FormedVerdict
 
   function whyNot(): string | undefined {
     if (minPeers === 0 && report !== UNPLANNED && isScaledToZero(topology, evidence)) return undefined
+    const apart = whyLeftApart(topology, sightings, facts)
+    if (apart !== undefined) return apart
     const hasEnough = report.formed || (minPeers === undefined && isLastNode(topology, evidence))
     if (hasEnough && minPeers === undefined && isAloneByStoredList(topology, evidence)) return AWAITS_LOOKUP
     const unlisted = missingUnlisted(sightings, facts.role.required(minPeers ?? 1))

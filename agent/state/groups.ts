@@ -1,17 +1,60 @@
 // A controller can keep several clusters: one for each basename, or one for each cookie. The plan knows nothing of these groups. It counts the first
 // node of each as connected, so its `formed` alone is not enough.
-import type { Config } from '../../core/config/config.ts'
-import { groupsByBasename } from '../../core/config/controller.ts'
+import { listNames } from '../../core/common/excerpt.ts'
+import type { Config, TopologyConfig } from '../../core/config/config.ts'
+import { groupsByBasename, splitsByBasename } from '../../core/config/controller.ts'
 import { basenameOf, type NodeName } from '../../core/model/node-name.ts'
+import { ownEntry } from '../../core/plan/state.ts'
 import type { PlanTopologyReport } from '../../core/plan/types.ts'
 import type { GroupReport } from './agent-plan.ts'
 import type { Facts, GroupOf, Sighting } from './facts.ts'
 import { isAbsent } from './reach.ts'
 
+// Two can be the last node of one build and the first node of the next.
+const MIN_LONE_NODES = 3
+
 /** The groups that follow from the config of a controller alone. */
 export function configuredGroups({ topologies }: Pick<Config, 'topologies'>): GroupOf {
   const [[name, topology] = ['', { sources: [] }]] = Object.entries(topologies)
   return groupsByBasename(topology) ? basenameOf : () => name
+}
+
+/**
+ * Why a controller with these nodes is not formed, if many are each alone with their basename. Such nodes were probably
+ * meant to be one cluster, unless `groupBy` says otherwise.
+ */
+export function describeLoneNodes(
+  nodes: readonly NodeName[],
+  { sources, groupBy }: Pick<TopologyConfig, 'sources' | 'groupBy'>,
+): string | undefined {
+  if (groupBy !== undefined || !splitsByBasename(sources)) return undefined
+  const groups = Map.groupBy(nodes, basenameOf)
+  const lone = [...groups.values()].filter(({ length }) => length === 1).flat()
+  if (lone.length < MIN_LONE_NODES) return undefined
+  return (
+    `${listNames(lone.sort())} each have a basename of their own, so the controller connects them to no other node. ` +
+    `For one cluster, set basename: "${patternOf([...groups.keys()])}" in the source. ` +
+    'To keep them apart, set groupBy: basename in the topology.'
+  )
+}
+
+/** {@link describeLoneNodes} for the listed nodes of a topology that have not shut down. */
+export function whyLeftApart(
+  topology: string,
+  sightings: readonly Sighting[],
+  { role, topologies }: Pick<Facts, 'role' | 'topologies'>,
+): string | undefined {
+  const config = ownEntry(topologies, topology)
+  if (!role.answersForAll || config === undefined) return undefined
+  const listed = sightings.filter(({ group, isListed, hasEnded }) => group !== undefined && isListed && !hasEnded)
+  const nodes = listed.map(({ name }) => name)
+  return describeLoneNodes(nodes, config)
+}
+
+/** A pattern for all these basenames: `app*` for `app1` and `app2`, and `*` if they begin with different words. */
+function patternOf(basenames: readonly string[]): string {
+  const words = new Set(basenames.map((basename) => /^[a-z]*/i.exec(basename)?.[0]))
+  return words.size === 1 ? `${[...words][0]}*` : '*'
 }
 
 /**

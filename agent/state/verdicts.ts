@@ -12,6 +12,7 @@ import { ownEntry } from '../../core/plan/state.ts'
 import type { Sighting } from './facts.ts'
 import { describeSilentSources, firstMessages, listWithCodes } from './formation.ts'
 import { ALONE_IN_OUTAGE } from './formed.ts'
+import { whyLeftApart } from './groups.ts'
 import type { Snapshot } from './snapshot.ts'
 import { type Condition, describeCause, isNot, TRUE } from './ready.ts'
 import { rosterOf } from './peers.ts'
@@ -117,12 +118,14 @@ export function whyRoundFailed(snapshot: Snapshot): string | undefined {
  * Whether a controller's cluster is not formed only because nodes are known to have stopped, as one of two may have. That is not so if no node runs,
  * or if the config demands `minPeers`. For the agent of one node, see first-node.ts.
  */
-function lacksOnlyStoppedNodes({ role, topologies, plan, allConnected, peers, outsiders }: Snapshot): boolean {
+function lacksOnlyStoppedNodes(snapshot: Snapshot): boolean {
+  const { role, topologies, plan, allConnected, peers, outsiders, sightings } = snapshot
   return (
     role.answersForAll &&
     allConnected.status === 'false' &&
     peers.some(({ state }) => state === 'connected') &&
     outsiders.every(({ reach }) => reach === 'stopped') &&
+    [...sightings].every(([topology, seen]) => whyLeftApart(topology, seen, snapshot) === undefined) &&
     Object.values(topologies).every(({ policy }) => policy.minPeers === undefined) &&
     Object.values(plan?.topologies ?? {}).every((report) => describeSilentSources(report).length === 0)
   )

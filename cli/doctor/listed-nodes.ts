@@ -11,7 +11,7 @@ import { isCausedByBalancer } from '../../agent/distributions/erlang/balancer.ts
 import { wireNames } from '../../agent/distributions/erlang/identity.ts'
 import type { UnnamedAddress } from '../../agent/state/facts.ts'
 import { peersAt } from '../../agent/state/peers.ts'
-import { configuredGroups } from '../../agent/state/groups.ts'
+import { configuredGroups, describeLoneNodes } from '../../agent/state/groups.ts'
 import { describeUnexpectedNodes } from '../../agent/status/sentences.ts'
 import { checkBoot } from './boot.ts'
 import { type CheckContext, type CheckResult, describeNextDial, failed, passed, warned, failedWith } from './check.ts'
@@ -95,12 +95,16 @@ export async function checkListedNodes(
     const reachable = seen.flatMap(({ node }) => (groupOf(node) === group ? node : []))
     return describeMesh(reachable, mesh, groups.size > 1 ? `${group}: ` : '')
   })
+  const apart = Object.values(config.topologies)
+    .flatMap((topology) => describeLoneNodes([...views.keys()], topology) ?? [])
+    .map((message) => failedWith({ code: 'not_formed', message }))
   const [name] = wireNames(self, { isDefault: isDefaultName })
   return {
     results: [
       ...results,
       ...nameless,
-      ...(running === undefined ? meshes : []),
+      // A running agent's own verdict has these.
+      ...(running === undefined ? [...meshes, ...apart] : []),
       ...odds.map(({ message, code }) => warned(message, code)),
       ...checkRings(
         seen.flatMap(({ rings }) => rings),

@@ -35,6 +35,8 @@ export interface NamedMembers {
 interface DirectoryOptions {
   /** Whether each basename is a separate cluster. Otherwise every node that was scanned matches the source's pattern. */
   readonly isSplit: boolean
+  /** Whether the config asks for separate clusters, so that they need no warning. */
+  readonly hasGroupBy: boolean
   /** Whether a basename counts only after one of its nodes has proven the cookie. */
   readonly requiresCookie: boolean
   /** The sentence that says where the controller's cookie came from. @default none */
@@ -52,7 +54,8 @@ const FIRST_EPHEMERAL_PORT = 32_768
 const NO_NODE_ADVICE = 'Check that the node is running, has a name, and is not hidden.'
 
 /** Creates the directory of one source: what is known about its addresses. */
-export function createDirectory({ isSplit, requiresCookie, cookieOrigin = '', isConnected, now }: DirectoryOptions) {
+export function createDirectory(options: DirectoryOptions) {
+  const { isSplit, hasGroupBy, requiresCookie, cookieOrigin = '', isConnected, now } = options
   const scans = new Map<string, HostScan>()
   /** The basenames of the members. */
   const basenames = new Map<string, { hadPeers: boolean; replacedAt: number }>()
@@ -208,7 +211,7 @@ export function createDirectory({ isSplit, requiresCookie, cookieOrigin = '', is
         ignored.push({ host, message: describeRefusal(node, index === 0 ? cookieOrigin : '') })
       ignored.sort((one, other) => (one.message < other.message ? -1 : 1))
       const sorted = [...members.values()].sort(byName)
-      const hints = isSplit ? suggestPatterns(loneBasenames(sorted)) : []
+      const hints = isSplit && !hasGroupBy ? suggestPatterns(loneBasenames(sorted)) : []
       const warnings = [
         ...ignored.map((warning) => ({ type: 'node_ignored' as const, ...warning })),
         ...hints.map((message) => ({ type: 'similar_basenames' as const, message })),

@@ -77,6 +77,7 @@ export function createSourceOpener(config: Config, naming: NamingOptions): typeo
     return await openNamedSource(source, opening, {
       ...naming,
       isSplit: splitsByBasename(topology.sources),
+      hasGroupBy: topology.groupBy !== undefined,
       probe,
       checkBalancer: (target) => checkBalancer({ ...target, tls: beam.tls, openSocket }),
       cookieOrigin: describeCookieOrigin(beam),
@@ -94,19 +95,23 @@ export function createSourceOpener(config: Config, naming: NamingOptions): typeo
 }
 
 type NamedSourceOptions = NamingOptions &
-  Omit<ScanOptions, 'needsProof' | 'isOnlyAddress' | 'now' | 'signal'> & { isSplit: boolean; cookieOrigin: string }
+  Omit<ScanOptions, 'needsProof' | 'isOnlyAddress' | 'now' | 'signal'> & {
+    isSplit: boolean
+    hasGroupBy: boolean
+    cookieOrigin: string
+  }
 
 async function openNamedSource(
   config: SourceConfig,
   opening: OpenSourceOptions,
   options: NamedSourceOptions,
 ): Promise<OpenSource> {
-  const { isSplit, cookies, cookieOrigin, isConnected, isKnown, dialable } = options
+  const { isSplit, hasGroupBy, cookies, cookieOrigin, isConnected, isKnown, dialable } = options
   const { clock = systemClock, log, intervalMs } = opening
   const { now } = clock
   const source = await openSource({ ...config, options: { ...config.options, basename: PLACEHOLDER } }, opening)
   const requiresCookie = isSplit && cookies !== undefined
-  const directory = createDirectory({ isSplit, requiresCookie, cookieOrigin, isConnected, now })
+  const directory = createDirectory({ isSplit, hasGroupBy, requiresCookie, cookieOrigin, isConnected, now })
   const schedule = createScanSchedule({ intervalMs, now })
   const scanning = new Map<string, Promise<boolean>>()
   const relayed = createRelayedScans(async (host) => await options.relayScan?.(host, options.isWanted))

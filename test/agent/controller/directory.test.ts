@@ -3,10 +3,11 @@ import { test } from 'node:test'
 import { createDirectory, createWarningLimit } from '../../../agent/controller/names/directory.ts'
 import { NO_SCAN } from '../../../agent/controller/names/host-scan.ts'
 
-function open() {
+function open({ hasGroupBy = false } = {}) {
   const clock = { ms: 0 }
   const directory = createDirectory({
     isSplit: true,
+    hasGroupBy,
     requiresCookie: true,
     isConnected: () => false,
     now: () => clock.ms,
@@ -57,6 +58,13 @@ test('the last node of one build and the first of the next get no hint to write 
   assert.deepEqual(list().warnings, [])
   set('c', { node: 'shop-3@c' })
   assert.match(list().warnings[0].message, /shop-2, shop-3 are not connected.*basename: "shop\*"/)
+})
+
+test('similar basenames get no hint if groupBy asks for separate clusters', () => {
+  const { set, list } = open({ hasGroupBy: true })
+  set('a', { node: 'app1@a' })
+  set('b', { node: 'app2@b' })
+  assert.deepEqual(list().warnings, [])
 })
 
 test('an address is unnamed while something keeps it from having a member, with the cause and since when', () => {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { configuredGroups } from '../../../agent/state/groups.ts'
 import { reachOf } from '../../../agent/state/reach.ts'
 import { CLUSTER_ROLE, NODE_ROLE } from '../../../agent/state/role.ts'
 import { snapshotOf } from '../../../agent/state/snapshot.ts'
@@ -82,6 +83,52 @@ describe("a controller's verdicts are the same whether or not the failing nodes 
       }
     })
   }
+})
+
+describe('a controller whose nodes are each alone with their basename', () => {
+  const NUMBERED = ['app1@10.0.0.1', 'app2@10.0.0.2', 'app3@10.0.0.3']
+
+  /** The snapshot with a source that lists only addresses. The `stopped` nodes have no name. */
+  function snapshotWith(nodes, { stopped = [], basename, groupBy, ended = [], role = CLUSTER_ROLE } = {}) {
+    const reaches = [...nodes.map((node) => [node, 'responds']), ...stopped.map((node) => [node, 'stopped'])]
+    const facts = factsOf(role, Object.fromEntries(reaches), { areNamed: false })
+    const sources = [{ id: 'dns', takesBasename: true, options: { basename } }]
+    const topologies = { web: { ...facts.topologies.web, sources, groupBy } }
+    const groupOf = facts.groupOf && configuredGroups({ topologies })
+    return snapshotOf({ ...facts, topologies, groupOf, ended: new Set(ended) })
+  }
+
+  test('is not formed with three of them, and says to set basename or groupBy', () => {
+    const snapshot = snapshotWith(NUMBERED)
+    const verdicts = [snapshot.formed.get('web'), snapshot.ready, healthOf(snapshot)]
+    for (const message of [...verdicts.map((verdict) => verdict.message), whyRoundFailed(snapshot)]) {
+      assert.match(message, /app1@10.0.0.1, app2@10.0.0.2, app3@10.0.0.3 .*basename: "app\*".*groupBy: basename/)
+    }
+  })
+
+  test('is not formed beside a real cluster either, and suggests a pattern that includes it', () => {
+    assert.match(snapshotWith([...NUMBERED, 'web@10.0.0.4', 'web@10.0.0.5']).ready.message, /basename: "\*"/)
+  })
+
+  test('fails its round although another node has stopped', () => {
+    assert.match(whyRoundFailed(snapshotWith(NUMBERED, { stopped: ['app@10.0.0.4'] })), /groupBy/)
+  })
+
+  for (const [when, nodes, options] of [
+    ['with groupBy', NUMBERED, { groupBy: 'basename' }],
+    ['with a pattern', NUMBERED, { basename: 'app*' }],
+    ['with two of them', [...NUMBERED.slice(1), A, 'app@10.0.0.4']],
+    ['if the third has shut down', NUMBERED, { ended: [NUMBERED[2]] }],
+  ] as const) {
+    test(`is formed ${when}`, () => {
+      const snapshot = snapshotWith(nodes, options)
+      assert.deepEqual([snapshot.ready, whyRoundFailed(snapshot)], [{ status: 'true' }, undefined])
+    })
+  }
+
+  test('differs from a sidecar, which connects to all of them', () => {
+    assert.equal(snapshotWith(NUMBERED, { role: NODE_ROLE }).ready.status, 'true')
+  })
 })
 
 test('a disputed disconnect is shown as a hold, and not as a disconnect', () => {

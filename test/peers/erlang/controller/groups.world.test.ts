@@ -75,3 +75,34 @@ test('with groupBy, a controller and a sidecar keep the basenames apart', LAB_TE
   for (const group of [blue, green, red]) await lab.untilFullMesh(group)
   for (const { evaluate } of [...blue, ...green, ...red]) assert.equal(await evaluate('length(nodes())'), '1')
 })
+
+test(
+  'three nodes that are each alone with their basename fail every check until the config says more',
+  LAB_TEST,
+  async (t) => {
+    const lab = await openLab(t, 3)
+    const apps = await Promise.all([1, 2, 3].map((number) => lab.start(number, `app${number}`)))
+    const advice = /app1@\S+, app2@\S+, app3@.*basename: \\?"app\*.*groupBy: basename/
+    for (const command of ['once', 'doctor']) {
+      const { code, stdout, stderr } = await lab.run([command])
+      assert.equal(code, 1, command)
+      assert.match(stdout + stderr, advice)
+      assert.equal((await lab.run([command], { topology: { groupBy: 'basename' } })).code, 0, command)
+    }
+    assert.match((await lab.run(['plan'])).stdout, /not formed.*basename: "app\*"/s)
+
+    const controller = await lab.control()
+    await controller.emits('nodeup', 3)
+    assert.match(await lab.get('/readyz'), /^503.*groupBy: basename/s)
+    for (const command of ['status', 'doctor']) {
+      const { code, stdout } = await controller.run(command)
+      assert.equal(code, 1, command)
+      assert.match(stdout, advice)
+    }
+    await controller.end()
+    for (const { evaluate } of apps) assert.equal(await evaluate('nodes()'), '[]')
+
+    assert.equal((await lab.run(['once'], { basename: 'app*' })).code, 0)
+    await lab.untilFullMesh(apps)
+  },
+)

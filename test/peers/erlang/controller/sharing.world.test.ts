@@ -97,7 +97,7 @@ suite('Several controllers and rounds', { skip: missingPrograms('erl', 'epmd'), 
     t.after(() => server.close())
     await once(server, 'listening')
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-    const round = mesh.run(['once'], { topology: { sources: [{ http: { url, host: '{ip}' } }] } })
+    const round = mesh.run(['once'], { topology: { sources: [{ http: { url, host: '{ip}' } }], groupBy: 'basename' } })
     const isGivenUp = async () => (await free.evaluate('persistent_term:get(given_up, false)')) === 'true'
     await until('the round to give up a node', isGivenUp, { timeoutMs: 40_000 })
     otherRound.close()
