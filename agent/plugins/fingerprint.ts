@@ -12,7 +12,7 @@ const AWS_KINDS = new Set(['ec2', 'cloudmap'])
 export function fingerprintOf(source: SourceConfig, topology: TopologyConfig, config: Config): unknown {
   const { kind, options, where } = source
   if (AWS_KINDS.has(kind)) return Symbol(kind)
-  const { intervalMs, followsTtl, hosts, policy, sources } = topology
+  const { intervalMs, followsTtl, hosts, policy, sources, groupBy } = topology
   const beam = controllerOf(config)
   const discoversNames = beam !== undefined && basenamePattern(source) !== undefined
   return {
@@ -21,7 +21,7 @@ export function fingerprintOf(source: SourceConfig, topology: TopologyConfig, co
     intervalMs,
     followsTtl,
     // What ../controller/names/named-source.ts takes from the config.
-    naming: discoversNames && [hosts, policy.maxWait, splitsByBasename(sources), beam.cookieOrigin],
+    naming: discoversNames && [hosts, policy.maxWait, splitsByBasename(sources), groupBy, beam.cookieOrigin],
     // A plugin's option is coerced only if it is written as `${NAME}`.
     written: where && structuredClone(valueAt(where.raw, where.path)),
     files: where && fileVersionsIn(options, where.file),

@@ -34,10 +34,10 @@ describe('the controller in the runtime client of Lambda', {
   let lambda: LambdaHost
   const peers: Peer[] = []
 
-  function startWith(source: object): Promise<LambdaHost> {
+  function startWith(source: object, groupBy?: string): Promise<LambdaHost> {
     const config = {
       distribution: { beam: { mode: 'controller', cookie: '${RELEASE_COOKIE}', epmd: { port: epmd.port } } },
-      topologies: { web: { sources: [source], policy: { disconnect: 'absent' } } },
+      topologies: { web: { sources: [source], groupBy, policy: { disconnect: 'absent' } } },
     }
     return startHandler(directory.path, {
       ROLLCALL_CONFIG: JSON.stringify(config),
@@ -121,7 +121,10 @@ describe('the controller in the runtime client of Lambda', {
         [undefined, '[]'],
         [`${kind}-*`, `['${names[1]}']`],
       ]) {
-        const host = await startWith({ [kind]: { ...options, basename } })
+        const host = await startWith(
+          { [kind]: { ...options, basename } },
+          basename === undefined ? 'basename' : undefined,
+        )
         t.after(host.close)
         const { connected } = await call(host)
         assert.deepEqual(
