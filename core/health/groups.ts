@@ -1,10 +1,11 @@
 // The health of a topology with `groupBy: basename`. Each group is a cluster of its own and is judged as one, and the
-// topology has the worst status of its groups.
+// topology has the worst status of its groups. merged-groups.ts checks that they are apart.
 import { joinMessages, listNames } from '../common/excerpt.ts'
 import type { Member } from '../model/member.ts'
 import { basenameOf, type NodeName } from '../model/node-name.ts'
 import type { HealthInput } from './evidence.ts'
 import { deriveHealth, type Health, MAX_DETAILED_MEMBERS, MEMBER_STATUSES } from './health.ts'
+import { withMergedGroups } from './merged-groups.ts'
 import type { HealthReason } from './reasons.ts'
 
 interface JudgedGroup extends Health {
@@ -49,7 +50,7 @@ export function deriveGroupedHealth(input: HealthInput): Health {
   const worstFirst = judged.toSorted((a, b) => MEMBER_STATUSES.indexOf(a.status) - MEMBER_STATUSES.indexOf(b.status))
   const reasons = worstFirst.flatMap(reasonsOf)
   const verdicts = new Map(judged.flatMap((group) => group.members.map((member) => [member.node, member])))
-  return {
+  const health: Health = {
     status: worstFirst[0]?.status ?? 'unknown',
     message: reasons[0]?.message ?? describeConnected(judged),
     reasons,
@@ -61,6 +62,7 @@ export function deriveGroupedHealth(input: HealthInput): Health {
       nodes: own.flatMap(({ node, status: each }) => (each === 'leaving' ? [] : node)),
     })),
   }
+  return withMergedGroups(health, input)
 }
 
 function reasonsOf({ name, reasons }: JudgedGroup): HealthReason[] {

@@ -65,6 +65,8 @@ export interface HealthReport {
   readonly silent?: readonly NodeName[] | undefined
   /** Up to 10 connected peers that the sources no longer list, although they have not left. */
   readonly delisted?: readonly NodeName[] | undefined
+  /** With `groupBy`: up to 10 other basenames among the nodes that it is visibly connected to, sorted. */
+  readonly otherGroups?: readonly string[] | undefined
   /** Up to 10 reasons, the latest first. Empty if there was no disconnect, and absent if the node does not say. */
   readonly disconnects?: readonly DisconnectCount[] | undefined
 }
@@ -102,13 +104,14 @@ export const reportSchema = z.object({
   unsyncedWith: z.optional(z.array(nodeNameSchema)),
   silent: z.optional(z.array(nodeNameSchema)),
   delisted: z.optional(z.array(nodeNameSchema)),
+  otherGroups: z.optional(z.array(z.string())),
   disconnects: z.optional(z.array(z.object({ reason: z.string(), count, node: z.string() }))),
 })
 
 /** Validates an untrusted report, and truncates what is too long. Returns undefined if it is malformed. */
 export function parseReport(given: unknown): HealthReport | undefined {
   const fields = (given ?? {}) as Record<string, unknown>
-  const { version, missing: all = [], unsyncedWith, silent, delisted, disconnects } = fields
+  const { version, missing: all = [], unsyncedWith, silent, delisted, otherGroups, disconnects } = fields
   // Only a map has a version. Spreading a string or a list would copy each of its millions of elements.
   if (version === undefined || !Array.isArray(all)) return undefined
   const { data } = reportSchema.safeParse({
@@ -117,12 +120,14 @@ export function parseReport(given: unknown): HealthReport | undefined {
     ...(Array.isArray(unsyncedWith) && { unsyncedWith: unsyncedWith.slice(0, MAX_MISSING) }),
     ...(Array.isArray(silent) && { silent: silent.slice(0, MAX_MISSING) }),
     ...(Array.isArray(delisted) && { delisted: delisted.slice(0, MAX_MISSING) }),
+    ...(Array.isArray(otherGroups) && { otherGroups: otherGroups.slice(0, MAX_MISSING) }),
     ...(Array.isArray(disconnects) && { disconnects: disconnects.slice(0, MAX_DISCONNECT_REASONS) }),
   })
   if (!data) return undefined
   const { connected, expected = connected, missing = [] } = data
   if (connected + missing.length > expected) return undefined
   data.missing = missing.map((peer) => ({ ...peer, code: peer.code && plain(peer.code) }))
+  data.otherGroups &&= data.otherGroups.map((name) => plain(name, MAX_NAME_LENGTH))
   data.disconnects &&= data.disconnects.map(plainDisconnect)
   data.version = plain(data.version)
   return data
@@ -170,13 +175,14 @@ export function receiveReport(given: HealthReport, before: StoredReport | undefi
   return { ...given, expected, missing: peers, at: now, since }
 }
 
-/** Whether two reports say the same, and show no fault. The second one then adds nothing but its time. */
+/** Whether two reports say the same, and show no fault that must last. The second then adds only its time. */
 export function isAtRest(first: HealthReport | undefined, second: HealthReport): boolean {
   return (
     first !== undefined &&
     [first, second].every(({ connected, expected = connected, unsynced }) => expected === connected && !unsynced) &&
     JSON.stringify(first.disconnects ?? []) === JSON.stringify(second.disconnects ?? []) &&
     String(first.delisted ?? []) === String(second.delisted ?? []) &&
+    String(first.otherGroups ?? []) === String(second.otherGroups ?? []) &&
     (['version', 'connected', 'firstPeer', 'partial'] as const).every((field) => first[field] === second[field])
   )
 }

@@ -1,7 +1,7 @@
 // Runs the core's plan for one node, on the cached responses of the sources.
 import { type CheckedDialable, hostOutside, nodesInside, withDialable } from '../../core/model/allowlist.ts'
 import { isRegisteredErlangNode, type Member, memberNamed, type Observation } from '../../core/model/member.ts'
-import { isErlangName, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
+import { basenameOf, isErlangName, isShellSafe, type NodeName } from '../../core/model/node-name.ts'
 import { droppedNodes } from '../../core/plan/dropped.ts'
 import { nextRequest, type PlanHost } from '../../core/plan/next-request.ts'
 import { planWithPeers } from '../../core/plan/plan.ts'
@@ -34,6 +34,8 @@ export interface NodePlan {
 interface ListIndex extends Pick<CheckedDialable, 'inside'> {
   /** Since when each member has been listed. */
   readonly since: ReadonlyMap<NodeName, number | undefined>
+  /** The basenames of the members. Empty without `groupBy`. */
+  readonly groups: readonly string[]
 }
 
 // A cache makes a new snapshot after each change, and after a reload of the config.
@@ -68,6 +70,7 @@ export function planFor(request: PlanRequest, cache: TopologyCache, refresh: Ref
       next: nextRequest(plan, outlook, { topology, isPolled, freezes, hasRegistry, askedAt: refresh.askedAt }),
       delisted: delistedOf([self, ...peers], cache),
       dropped: droppedOf(peers, plan, connected),
+      otherGroups: index.groups.filter((name) => name !== basenameOf(self)),
       registry:
         hasRegistry && cache.sources.length === 1
           ? { hasCaller: listed !== undefined, leased: leasedOf(peers) }
@@ -91,13 +94,19 @@ export function planFor(request: PlanRequest, cache: TopologyCache, refresh: Ref
 
 function indexOf(cache: TopologyCache, { dated }: NodePlanParts): ListIndex {
   const snapshot = cache.snapshot()
-  if (snapshot === undefined) return { since: new Map() }
+  if (snapshot === undefined) return { since: new Map(), groups: [] }
   const index = indexes.get(snapshot) ?? {
     inside: nodesInside(snapshot.members, snapshot.hosts),
     since: new Map(snapshot.members.map(({ node }) => [node, dated({ node, status: 'up' }, cache).since])),
+    groups: cache.config.groupBy ? groupsOf(snapshot.members) : [],
   }
   indexes.set(snapshot, index)
   return index
+}
+
+function groupsOf(members: readonly Member[]): string[] {
+  const basenames = new Set(members.map(({ node }) => basenameOf(node)))
+  return [...basenames].filter(isShellSafe)
 }
 
 /** Applies `registryHosts`. The plan's own `hosts` would also limit the nodes that it remembers from other sources. */

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { healthDocumentSchema } from '../../../core/api/documents.ts'
+import { parseReport } from '../../../core/health/report.ts'
 import { statusPage } from '../../../functions/routes/status-page.ts'
 import { apart, reportOf, WHOLE } from '../../support/reports.ts'
 import { topologiesOf } from '../../support/scripted.ts'
@@ -14,14 +15,17 @@ function start(web = {}) {
   const { app, clock, put } = setUp({ topologies, routes: { '/': statusPage } })
   return {
     app,
+    put,
     health: async (query = '') =>
       healthDocumentSchema.parse(await (await app.request(`/v1/topologies/web/health${query}`)).json()),
-    /** Lets the nodes of each group, and these JavaScript services, renew every 5 s. */
-    run: async (seconds: number, groups: string[][], { wiring = WHOLE, services = [] } = {}) => {
+    /** Lets the nodes of each group, and these JavaScript services, renew every 5 s. `sees` has their `otherGroups`. */
+    run: async (seconds: number, groups: string[][], { wiring = WHOLE, services = [], sees = {} } = {}) => {
       for (let passed = 0; passed < seconds; passed += 5) {
         clock.pass(5_000)
         for (const nodes of groups) {
-          for (const node of nodes) await put(node, { id: '1', report: reportOf(node, nodes, wiring) })
+          for (const node of nodes) {
+            await put(node, { id: '1', report: { ...reportOf(node, nodes, wiring), otherGroups: sees[node] } })
+          }
         }
         for (const node of services) await put(node, { id: '1', connectionless: true })
       }
@@ -103,5 +107,81 @@ describe('a topology with groupBy: basename', () => {
       return /^revision (\S+)/m.exec(await response.text())[1]
     })
     assert.notEqual(await revisions[0], await revisions[1])
+  })
+})
+
+describe('groups that are connected to each other', () => {
+  const sees = { 'blue@h1': ['green'], 'green@h4': ['blue', 'shell'] }
+
+  async function startMerged() {
+    const started = start()
+    await started.run(40, [BLUE, GREEN, ['red@h6']], { sees })
+    assert.equal((await started.health()).status, 'degraded')
+    return started
+  }
+
+  it('are a fault that names them and their nodes, until they are apart', async () => {
+    const { run, health } = await startMerged()
+    const { message, reasons, groups, members } = await health()
+    assert.deepEqual(reasons, [{ code: 'groups_merged', message, nodes: ['blue@h1', 'green@h4'] }])
+    assert.match(message, /blue, green .*blue@h1, green@h4 .*Stop all but one/)
+    assert.deepEqual(
+      groups.map(({ status }) => status),
+      ['degraded', 'degraded', 'connected'],
+    )
+    assert.deepEqual(
+      members.flatMap(({ node, status }) => (status === 'degraded' ? node : [])),
+      reasons[0].nodes,
+    )
+    await run(5, [BLUE, GREEN, ['red@h6']])
+    assert.equal((await health()).status, 'connected')
+  })
+
+  it('are no fault once one has stopped, although its last reports still count', async () => {
+    const { run, health } = await startMerged()
+    await run(5, [GREEN])
+    assert.equal((await health()).status, 'connected')
+  })
+
+  it('are no fault while the connected node of one is leaving', async () => {
+    const { put, health } = await startMerged()
+    await put('blue@h1', {
+      id: '1',
+      status: 'leaving',
+      report: { ...reportOf('blue@h1', BLUE), otherGroups: ['green'] },
+    })
+    assert.notEqual((await health()).status, 'degraded')
+  })
+
+  it('are no fault once the report of one is too old', async () => {
+    const { run, put, health } = await startMerged()
+    for (let round = 0; round < 12; round++) {
+      await run(5, [GREEN, ['red@h6']], { sees })
+      for (const node of BLUE) await put(node, { id: '1' })
+    }
+    assert.equal((await health()).status, 'unknown')
+  })
+
+  it('are not concluded from guests, even if one has the basename of a group', async () => {
+    const { run, health } = start()
+    await run(40, [BLUE, GREEN], { sees: { 'blue@h1': ['blue', 'shell'], 'green@h4': ['blue', 'shell'] } })
+    assert.equal((await health()).status, 'connected')
+  })
+
+  it('can be told from guests by the Erlang client, whose plan names the other groups', async () => {
+    const lines = [start(), start({ groupBy: undefined })].map(async ({ run, app }) => {
+      await run(5, [BLUE, GREEN, ['red@h6', '$(id)@h7']])
+      const body = JSON.stringify({ self: BLUE[0], connected: [] })
+      const request = { method: 'POST', body, headers: { accept: 'text/plain' } }
+      const response = await app.request('/v1/topologies/web/plan', request)
+      return /^groups .*/m.exec(await response.text())?.[0]
+    })
+    assert.deepEqual(await Promise.all(lines), ['groups green red', undefined])
+  })
+
+  it('are truncated in a report, like its other lists', () => {
+    const otherGroups = Array.from({ length: 11 }, () => 'x'.repeat(256))
+    const report = parseReport({ version: '1', connected: 0, otherGroups })
+    assert.deepEqual(report.otherGroups, Array(10).fill('x'.repeat(255)))
   })
 })
