@@ -109,6 +109,11 @@ a_remembered_peer_that_has_left_is_checked_for_a_restart_before_the_first_plan_t
     ?assertMatch([{b@h, _}], rollcall_view:absent_leavers(world([]), Left)),
     ?assertEqual([], rollcall_view:absent_leavers(world([]), plan("peers\npolicy - yes", [], Left))).
 
+it_reports_another_group_but_no_guest_or_hidden_node_test() ->
+    View = plan("peers\npolicy - yes\ngroups green red", [], new()),
+    World = (world([green@h, shell@h]))#{connected := [green@h, shell@h, red@h]},
+    ?assertMatch(#{other_groups := [<<"green">>]}, rollcall_view:health_report(World, View)).
+
 lose(Node, View) ->
     rollcall_view:disconnected(Node, connection_closed, View).
 

@@ -5,11 +5,12 @@
 %% peer is repeated twice, because the function counts a fault only when reports show it for some seconds.
 -module(rollcall_health).
 
--export([report/4, new/1, sent/3, postponed/2, next_at/1, news/2]).
+-export([report/4, other_groups/2, new/1, sent/3, postponed/2, next_at/1, news/2]).
 -export_type([health/0, report/0, news/0]).
 
 -define(VERSION, "0.8.0").
 -define(MAX_MISSING, 10).
+-define(MAX_GROUPS, 10).
 -define(INTERVAL, 5000).
 -define(CONFIRM, 2 * ?INTERVAL).
 
@@ -25,6 +26,7 @@
     unsynced_with => [node()],
     silent => [node()],
     delisted => [node()],
+    other_groups => [binary()],
     first_peer := binary() | none
 }.
 -type news() :: none | first | fault | change.
@@ -51,6 +53,15 @@ report(Expected, Nodes, Absences, Disconnects) ->
         disconnects => Disconnects,
         first_peer => if Connected =:= [] -> none; true -> lists:min(Connected) end
     }.
+
+%% Those of the topology's other groups that a visible node belongs to: see core/health/merged-groups.ts. A remote
+%% shell has the basename of none, so it does not change the report.
+-spec other_groups(Groups :: [binary()], Visible :: [node()]) -> [binary()].
+other_groups([], _) ->
+    [];
+other_groups(Groups, Visible) ->
+    Basenames = lists:usort([hd(binary:split(atom_to_binary(Node), <<"@">>)) || Node <- Visible]),
+    lists:sublist([Name || Name <- Basenames, lists:member(Name, Groups)], ?MAX_GROUPS).
 
 %% Nothing has been sent, or the function may have lost it.
 -spec new(Now :: integer()) -> health().
@@ -80,6 +91,8 @@ news(Report, #health{sent = Sent} = Health) ->
         true -> kind_of(Report)
     end.
 
+kind_of(#{other_groups := [_ | _]}) ->
+    fault;
 kind_of(#{missing := Missing} = Report) ->
     case maps:get(unsynced, Report, false) orelse lists:any(fun is_fault/1, Missing) of
         true -> fault;

@@ -39,6 +39,8 @@
     delisted = [] :: [binary()],
     %% Whether the last plan has complete sources, and no delisted node.
     lists_all = false :: boolean(),
+    %% With `groupBy', the basenames of the other groups in the last plan.
+    other_groups = [] :: [binary()],
     sources = #{} :: #{Id :: binary() => Outcome :: binary()},
     lag = ?LAG :: pos_integer(),
     is_formed = false :: boolean(),
@@ -84,6 +86,7 @@ planned(#{connected := Judged}, Plan, #{connected := Connected} = World, View) -
     mark_unlisted(Plan, World, Next#view{
         left = Left,
         lag = Lag,
+        other_groups = maps:get(other_groups, Plan),
         redials = [],
         lost = [Name || Name <- View#view.lost, lists:member(Name, Judged)],
         delisted = next_delisted(Delisted, Judged, Next),
@@ -361,9 +364,11 @@ may_return(Name, #view{left = Left} = View) ->
 -spec health_report(world(), view()) -> rollcall_health:report() | none.
 health_report(_, #view{state = none}) ->
     none;
-health_report(#{connected := Connected}, #view{peers = Peers, intents = Intents, absences = Absences} = View) ->
+health_report(World, #view{peers = Peers, intents = Intents, absences = Absences} = View) ->
+    #{connected := Connected, visible := Visible} = World,
     Expected = rollcall_peers:expected(Connected, Peers, Intents, Absences),
-    rollcall_health:report(Expected, Connected, Absences, View#view.disconnects).
+    Report = rollcall_health:report(Expected, Connected, Absences, View#view.disconnects),
+    Report#{other_groups => rollcall_health:other_groups(View#view.other_groups, Visible)}.
 
 %% The connected peers that the sources no longer list, although they have not announced a leave.
 -spec delisted(world(), view()) -> [node()].
