@@ -1,7 +1,7 @@
 // A node's report for a discovery function (core/health/report.ts), concluded from its agent's snapshot.
 import type { Config } from '../../core/config/config.ts'
 import { type HealthReport, MAX_MISSING, type MissingPeer } from '../../core/health/report.ts'
-import type { NodeName } from '../../core/model/node-name.ts'
+import { basenameOf, type NodeName } from '../../core/model/node-name.ts'
 import { ownEntry, type TopologyState } from '../../core/plan/state.ts'
 import type { FailedDial, Sighting } from './facts.ts'
 import { leavingNodes, membersOf } from './members.ts'
@@ -29,11 +29,13 @@ export function healthReportOf(topology: string, { snapshot, state, config }: Re
   const peers = known.filter(({ node, isListed }) => (isOut ? isListed : expected.get(topology)?.has(node)))
   const connected = peers.filter((peer) => peer.state === 'connected').map(({ node }) => node)
   const disconnects = state.connections.drops.byTopology.get(topology)
-  const history = disconnects && { disconnects }
+  const otherGroups = canMerge(topology, config) ? otherGroupsOf(state.self, snapshot.links) : []
+  // A cron job's first report has these too. Otherwise each run would erase them, and need a second request.
+  const common = { ...(disconnects && { disconnects }), ...(otherGroups.length > 0 && { otherGroups }) }
   if (plan === undefined || state.observations.pending.some((source) => source.topology === topology)) {
     // The first registration precedes the first lookup. At rest, this count saves a cron job a second one.
     if (isPartial || connected.length < peers.length) return undefined
-    return { ...countsOf(known.length > 0 ? connected : [...snapshot.links]), ...history }
+    return { ...countsOf(known.length > 0 ? connected : [...snapshot.links]), ...common }
   }
   const seen = new Map(sightings.get(topology)?.map((each) => [each.name, each]))
   const missing = peers
@@ -46,7 +48,7 @@ export function healthReportOf(topology: string, { snapshot, state, config }: Re
   const delisted = delistedPeers(known, ownEntry(plan.state.topologies, topology))
   return {
     ...countsOf(connected),
-    ...history,
+    ...common,
     ...(delisted.length > 0 && { delisted }),
     expected: peers.length,
     missing: missing.slice(0, MAX_MISSING),
@@ -54,6 +56,20 @@ export function healthReportOf(topology: string, { snapshot, state, config }: Re
     ...(snapshot.unsynced.length > 0 && { unsynced: true }),
     ...(unsyncedWith.length > 0 && { unsyncedWith: unsyncedWith.slice(0, MAX_MISSING) }),
   }
+}
+
+/** The other basenames among the connected nodes. The function knows which of them are groups. */
+function otherGroupsOf(self: NodeName, connected: Iterable<NodeName>): string[] {
+  const basenames = new Set(Array.from(connected, basenameOf))
+  basenames.delete(basenameOf(self))
+  return [...basenames].sort().slice(0, MAX_MISSING)
+}
+
+/** A JavaScript node is hidden by default, and a hidden connection merges no clusters. */
+function canMerge(topology: string, { topologies, distribution }: Config): boolean {
+  const beam = distribution && 'beam' in distribution ? distribution.beam : undefined
+  const isHidden = beam?.mode === 'member' && beam.hidden !== false
+  return ownEntry(topologies, topology)?.groupBy === 'basename' && !isHidden
 }
 
 function delistedPeers(known: readonly MemberView[], topology: TopologyState | undefined): NodeName[] {
