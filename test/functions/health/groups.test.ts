@@ -34,7 +34,7 @@ function start(web = {}) {
 }
 
 describe('a topology with groupBy: basename', () => {
-  it('is connected while two builds overlap, names both, and counts all members', async () => {
+  it('is connected while two builds overlap, names both, and counts the larger', async () => {
     const { run, health } = start()
     await run(40, [BLUE, GREEN])
     const { status, message, groups, members } = await health()
@@ -46,7 +46,7 @@ describe('a topology with groupBy: basename', () => {
     ])
     assert.equal(members.length, 5)
     assert.deepEqual(
-      [(await health('?members=5')).status, (await health('?members=6')).status],
+      [(await health('?members=3')).status, (await health('?members=4')).status],
       ['connected', 'unknown'],
     )
   })
