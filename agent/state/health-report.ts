@@ -29,7 +29,8 @@ export function healthReportOf(topology: string, { snapshot, state, config }: Re
   const peers = known.filter(({ node, isListed }) => (isOut ? isListed : expected.get(topology)?.has(node)))
   const connected = peers.filter((peer) => peer.state === 'connected').map(({ node }) => node)
   const disconnects = state.connections.drops.byTopology.get(topology)
-  const otherGroups = canMerge(topology, config) ? otherGroupsOf(state.self, snapshot.links) : []
+  const visible = state.connections.report?.visible ?? snapshot.links
+  const otherGroups = canMerge(topology, config) ? otherGroupsOf(state.self, visible) : []
   // A cron job's first report has these too. Otherwise each run would erase them, and need a second request.
   const common = { ...(disconnects && { disconnects }), ...(otherGroups.length > 0 && { otherGroups }) }
   if (plan === undefined || state.observations.pending.some((source) => source.topology === topology)) {

@@ -143,6 +143,8 @@ export interface PairVerdict {
 export interface ConnectionReport extends UnexpectedNodes {
   /** The nodes that this one is connected to. At a controller, those that are connected to all others of their group. */
   readonly connected: NodeName[]
+  /** At a sidecar: its node's `nodes()`, which lacks the hidden connections. */
+  readonly visible?: readonly NodeName[] | undefined
   /** Why `connected` may be out of date. */
   readonly stale: ErrorInfo | undefined
   /** Differs at each start of the node. Absent at a controller, and if it is not known. */

@@ -189,11 +189,13 @@ export function createSidecar(config: BeamConfig, seams: SidecarSeams): NodeDriv
   }
 
   async function report(): Promise<ConnectionReport> {
+    const visible = usesBeamLinks ? namesOf(await run(['erlang', 'nodes'], [])) : undefined
     const connected = await list()
     const hang = syncCheck.hang()
     return {
       ...NO_CLUSTER_FINDINGS,
       connected,
+      visible,
       drops: usesBeamLinks ? sidecar.drops.take(connected) : undefined,
       unsynced: hang?.stuck ?? [],
       unsyncedWith: hang?.unsyncedWith ?? [],

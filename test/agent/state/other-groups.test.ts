@@ -14,7 +14,7 @@ const SELF = 'blue@h1'
 const NOW = 1_700_000_000_000
 
 /** The report of an agent whose node has these connections. */
-function reportWith(links: string[], { groupBy = 'basename', beam = {}, hasLookedUp = true } = {}) {
+function reportWith(links: string[], { groupBy = 'basename', beam = {}, hasLookedUp = true, visible } = {}) {
   const { config: base } = configOf({ dns: {} })
   const config = { ...base, distribution: { beam }, topologies: { web: { ...base.topologies.web, groupBy } } }
   const state = createState(config)
@@ -23,7 +23,7 @@ function reportWith(links: string[], { groupBy = 'basename', beam = {}, hasLooke
   function post(input): void {
     for (const { type, purpose } of step(state, input, context).effects) {
       if (type === 'continue') post({ type })
-      if (type === 'list') post({ type: 'listed', purpose, result: reportOf(links) })
+      if (type === 'list') post({ type: 'listed', purpose, result: { ...reportOf(links), visible } })
     }
   }
 
@@ -43,6 +43,10 @@ describe("the other groups in an agent's report", () => {
     for (const [row, nodes, groups] of rows) {
       assert.deepEqual(reportWith(listOf(nodes) ?? []).otherGroups, listOf(groups), row)
     }
+  })
+
+  it("lack a sidecar's hidden connections, such as a remote shell", () => {
+    assert.deepEqual(reportWith(['green@h3', 'rem-4f2a-blue@h1'], { visible: ['green@h3'] }).otherGroups, ['green'])
   })
 
   it('are absent without groupBy', () => {
