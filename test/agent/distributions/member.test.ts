@@ -47,6 +47,8 @@ test('a JavaScript node that leaves sends its peers a leave notice, and its next
   await a.distribution.connect(c.node.name, options())
   await a.distribution.leave([], 'command')
   for (const peer of [b, c]) await until('the leave notice', async () => (await leftOf(peer)).join() === a.node.name)
+  // The notice arrives before the end of the connection, and a dial over an open one succeeds.
+  await until('the end of the connection', () => b.node.nodes().length === 0)
   await assert.rejects(b.distribution.connect(a.node.name, options()), { code: 'not_allowed' })
   await a.distribution.connect(b.node.name, options())
   await until('a notice to be withdrawn', async () => (await leftOf(b)).length === 0)
