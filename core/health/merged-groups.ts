@@ -11,14 +11,16 @@ import type { HealthReason } from './reasons.ts'
 
 const ADVICE = 'Stop all but one of these groups. To prevent this, give each build its own cookie.'
 
-/** Adds the fault `groups_merged` to the health of a topology with groups, if any of them are connected. */
-export function withMergedGroups(health: Health, input: HealthInput): Health {
-  const nodes = findMerged(health, input)
-  if (nodes.length === 0) return health
+/**
+ * Adds the fault `groups_merged` if a member is connected to another group. If `health` is about one group, `whole` is
+ * that of the topology.
+ */
+export function withMergedGroups(health: Health, input: HealthInput, whole = health): Health {
+  const nodes = findMerged(whole, input)
   const faulty = new Set(nodes)
+  if (!health.members.some(({ node }) => faulty.has(node))) return health
   const names = new Set(nodes.map(basenameOf))
-  const fact = `The groups ${listNames([...names])} have merged: ${listNames(nodes)} are connected to another group.`
-  const reason: HealthReason = { code: 'groups_merged', message: `${fact} ${ADVICE}`, nodes }
+  const reason: HealthReason = { code: 'groups_merged', message: describeMerged(nodes), nodes }
   return {
     ...health,
     status: 'degraded',
@@ -27,6 +29,12 @@ export function withMergedGroups(health: Health, input: HealthInput): Health {
     members: health.members.map((member) => (faulty.has(member.node) ? { ...member, status: 'degraded' } : member)),
     groups: health.groups?.map((group) => (names.has(group.name) ? { ...group, status: 'degraded' } : group)),
   }
+}
+
+/** The fault of these nodes, in the health and in a controller's status. */
+export function describeMerged(nodes: readonly NodeName[]): string {
+  const names = listNames([...new Set(nodes.map(basenameOf))])
+  return `The groups ${names} have merged: ${listNames(nodes)} are connected to another group. ${ADVICE}`
 }
 
 /** The members that are up, and report a connection to a group that confirms it. */

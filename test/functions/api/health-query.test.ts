@@ -146,7 +146,7 @@ describe('a topology with groups', () => {
       return `${response.status} ${(await response.json()).message}`
     }
 
-    return { app, run, verdict }
+    return { app, put, run, verdict }
   }
 
   it('counts the largest group for ?members=', async () => {
@@ -177,6 +177,14 @@ describe('a topology with groups', () => {
     await run([OLD.slice(1), NEW])
     assert.match(await verdict('group=shop-41'), /^424 Expired without having left: shop-41@n1\./)
     assert.match(await verdict('group=shop-42'), /^200 /)
+  })
+
+  it('fails for each group that has merged with another', async () => {
+    const { put, run, verdict } = start()
+    await run([OLD, NEW])
+    await put(OLD[0], { id: '1', report: { ...reportOf(OLD[0], OLD), otherGroups: ['shop-42'] } })
+    await put(NEW[0], { id: '1', report: { ...reportOf(NEW[0], NEW), otherGroups: ['shop-41'] } })
+    assert.match(await verdict('group=shop-42'), /^424 The groups shop-41, shop-42 have merged/)
   })
 
   it('refuses a group that is no basename, and any group in a topology without groupBy', async () => {
