@@ -60,6 +60,7 @@ import {
 } from './node-record.ts'
 import { type ClusterContext, createNodeTable, type NodeTable, notListed } from './node-table.ts'
 import { createLostPairs } from './lost-pairs.ts'
+import { findMergedNodes } from './merged-groups.ts'
 import { createRelayScan } from './names/relayed-scan.ts'
 import { createPartitionTracker, describeHealed } from './joins/healed-partitions.ts'
 import { createManualRemovals, type ManualRemovals, ownedElsewhere, removeNode } from './removals.ts'
@@ -234,6 +235,7 @@ export function createController(config: BeamConfig, seams: ControllerSeams): Cl
         ].sort(),
         unsynced: [...new Set(all.flatMap(({ sync }) => sync?.stuck ?? []))].sort(),
         hidden: namesWhere(({ node }) => views.get(node)?.isHidden).sort(),
+        merged: groupRules.isSplit ? findMergedNodes(views) : [],
       }
     },
 

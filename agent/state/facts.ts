@@ -62,6 +62,8 @@ export interface Facts {
   /** Visible nodes in the cluster that no source lists, and listed nodes that run with `-hidden`. */
   readonly unlisted?: readonly NodeName[] | undefined
   readonly hidden?: readonly NodeName[] | undefined
+  /** Nodes that are connected to a group with another basename. */
+  readonly merged?: readonly NodeName[] | undefined
   /** Connected nodes whose `global:sync` hangs. */
   readonly unsynced?: readonly NodeName[] | undefined
 }

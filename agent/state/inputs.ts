@@ -145,6 +145,8 @@ export interface ConnectionReport extends UnexpectedNodes {
   readonly connected: NodeName[]
   /** At a sidecar: its node's `nodes()`, which lacks the hidden connections. */
   readonly visible?: readonly NodeName[] | undefined
+  /** At a controller: the nodes that are connected to a group with another basename. */
+  readonly merged?: readonly NodeName[] | undefined
   /** Why `connected` may be out of date. */
   readonly stale: ErrorInfo | undefined
   /** Differs at each start of the node. Absent at a controller, and if it is not known. */

@@ -72,6 +72,7 @@ export interface Snapshot extends Roster, Readiness {
   /** Nodes that an operator should know about: see {@link Facts}. */
   readonly unlisted: readonly NodeName[]
   readonly hidden: readonly NodeName[]
+  readonly merged: readonly NodeName[]
   readonly unsynced: readonly NodeName[]
   /** The delisted members that stay connected because of `disconnect: never`. */
   readonly delisted: readonly NodeName[]
@@ -120,6 +121,7 @@ export function snapshotOf(facts: Facts): Snapshot {
     allSightings,
     unlisted,
     hidden,
+    merged: facts.merged ?? [],
     unsynced: facts.unsynced ?? [],
     delisted: keptDelisted(members, facts),
     isSelfUnlisted: plan !== undefined && !plan.leave && isSelfUnlisted(plan.state),

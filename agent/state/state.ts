@@ -326,6 +326,7 @@ export function factsOf(state: Readonly<AgentState>, { config, role, now, groupO
     unnamed: unnamedIn(state.observations.scanned.values()),
     unlisted: report?.unlisted,
     hidden: report?.hidden,
+    merged: report?.merged,
     unsynced: report?.unsynced,
   }
 }

@@ -3,9 +3,10 @@
 // - /readyz is `ready` (ready.ts). It does not need all members, because one bad pod must not make the others unready.
 // - `status` and the page's headline are `healthOf`: ready, formed at least once, not cut off from most of the
 //   cluster, and no `global:sync` is overdue. At a controller, also no node was running and outside when it was last
-//   seen.
+//   seen, and no groups have merged.
 // - `once` is `whyRoundFailed`: ready and, at a controller, every running node is connected. A stopped node is no failure there.
 import { joinMessages } from '../../core/common/excerpt.ts'
+import { describeMerged } from '../../core/health/merged-groups.ts'
 import { needsOperator } from '../../core/model/dial-errors.ts'
 import { hostOf, type NodeName } from '../../core/model/node-name.ts'
 import { ownEntry } from '../../core/plan/state.ts'
@@ -33,8 +34,15 @@ export function healthOf(snapshot: Snapshot): Condition {
     ...(role.answersForAll ? [judgeRefusals(refusing), ...Array.from(sightings.values(), judgeEarlierRefusals)] : []),
     ...Array.from(sightings, ([topology, seen]) => judgeMajority(topology, seen, snapshot)),
     unsynced.length === 0 ? TRUE : NOT_SYNCED,
+    judgeMerged(snapshot),
   ]
   return conditions.find(({ status }) => status !== 'true') ?? TRUE
+}
+
+/** Without `groupBy`, an app may connect its basenames on purpose. */
+function judgeMerged({ merged, topologies }: Snapshot): Condition {
+  const isMeantApart = Object.values(topologies).some(({ groupBy }) => groupBy !== undefined)
+  return isMeantApart && merged.length > 0 ? isNot('groups_merged', describeMerged(merged)) : TRUE
 }
 
 /** A node that refused and then fell silent is not known to be repaired. */

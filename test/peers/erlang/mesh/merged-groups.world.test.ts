@@ -74,4 +74,33 @@ describe('the health of two builds', { skip: missingPrograms('erl', 'curl') || m
       await untilHealth('the new build alone', (health) => health.status === 'connected' && health.groups.length === 1)
     })
   }
+
+  it("fails a controller's status from a message between them until one has stopped", async (t) => {
+    const cluster = await openCluster(t, { hosts: FUNCTION_HOST })
+    const nodes = BASENAMES.map((basename, index) => `${basename}@${cluster.address(index + 1)}`)
+    const peers = await Promise.all(nodes.map((name, index) => cluster.boot(index + 1, { name })))
+    cluster.configure(FUNCTION_HOST, {
+      distribution: { beam: { mode: 'controller', cookie: COOKIE } },
+      topologies: { web: { groupBy: 'basename', sources: [{ static: { nodes } }] } },
+      agent: { control: 'controller.sock' },
+    })
+    cluster.rollcall(FUNCTION_HOST, 'agent')
+
+    async function untilStatus(expected: RegExp): Promise<void> {
+      let last = ''
+      async function fits(): Promise<boolean> {
+        const { code, stdout } = await cluster.rollcall(FUNCTION_HOST, 'status').ended
+        last = `${code} ${stdout}`
+        return expected.test(last)
+      }
+      await until(String(expected), fits, { intervalMs: 500, hint: () => last })
+    }
+
+    await Promise.all([untilFullMesh(peers.slice(0, 2)), untilFullMesh(peers.slice(2))])
+    await untilStatus(/^0 /)
+    await peers[2].evaluate(`{nobody, '${peers[0].node}'} ! hello`)
+    await untilStatus(/^1 .*The groups shop-41, shop-42 have merged/s)
+    await Promise.all(peers.slice(0, 2).map((peer) => peer.stop()))
+    await untilStatus(/^(?!.*have merged)/s)
+  })
 })
