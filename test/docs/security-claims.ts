@@ -104,7 +104,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   'Health report': [
     {
-      text: '10 missing peers, and as many silent, unsynced and delisted ones',
+      text: '10 missing peers, and as many silent, unsynced and delisted ones, and other groups',
       name: 'MAX_MISSING',
       file: 'core/health/report.ts',
       test: 'test/core/health/health.test.ts',
