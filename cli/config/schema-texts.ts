@@ -69,7 +69,7 @@ export const TEXTS: Readonly<Record<string, string>> = {
   'topologies.groupBy':
     'With basename, only nodes that share the name before the @ connect to each other, which keeps builds apart. JavaScript services are not grouped. Default: no groups.',
   'topologies.alert':
-    'Turns on the Prometheus alert and the Lambda alarm for a cluster that has not been connected for 5 minutes. Every node must send health reports. Discovery functions only. Default: false.',
+    'Whether Prometheus and the Lambda stack alert for a cluster that has not been connected for 5 minutes. Set it to false if the nodes send no health reports, as with cron.sh or a controller. Discovery functions only. Default: true with a registry, else false.',
   'topologies.policy': 'When nodes are connected and disconnected.',
   'topologies.policy.disconnect':
     'absent: disconnect running nodes that stay missing from the sources, as libcluster does. never: only stop dialling them. Default: never, but absent for a partial mesh or with your own disconnect.',

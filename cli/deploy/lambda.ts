@@ -34,7 +34,7 @@ export interface Deployment {
   readonly longestAskMs: number
   /** Whether callers need no token (`auth: none`). */
   readonly isOpen: boolean
-  /** The topologies of a discovery function that have `alert: true`. @default none */
+  /** The topologies of a discovery function whose `alert` is on. @default none */
   readonly alerts?: readonly string[]
   /** What to check in the config. */
   readonly warnings?: readonly string[]

@@ -55,6 +55,11 @@ export function topologiesWithRegistry(raw: RawConfig): [string, RawConfig][] {
   return topologiesOf(raw).filter(([, topology]) => sourcesOf(topology).some((source) => 'registry' in source))
 }
 
+/** The topologies whose `alert` is on only by default, by name. */
+export function topologiesWithDefaultAlert(raw: RawConfig): string[] {
+  return topologiesWithRegistry(raw).flatMap(([name, { alert }]) => (alert === undefined ? name : []))
+}
+
 /** The name and the options of each topology. The config need not be valid. */
 export function topologiesOf(raw: RawConfig): [string, RawConfig][] {
   return Object.entries(fieldsOf(raw['topologies'])).map(([name, topology]) => [name, fieldsOf(topology)])
@@ -77,6 +82,7 @@ export function basenameIn(raw: RawConfig): string | undefined {
 /**
  * Adds what a host needs beyond `rollcall serve`. A registry without a store gets the options in `store`. A config
  * without `auth`, or with `auth: local`, gets a token for the nodes and a read-only one, which appear only in `tokens`.
+ * A controller's config gets `alert: false` for each registry.
  */
 export function configForHost(given: RawConfig, store: object): HostConfig {
   const raw = structuredClone(given)
@@ -90,6 +96,13 @@ export function configForHost(given: RawConfig, store: object): HostConfig {
     source['registry'] = { ...store, ...options }
     if (Object.keys(options).length > 0)
       notes.push(`The registry gets this host's store: ${toFlowYaml(source['registry'])}.`)
+  }
+  if (isControllerConfig(raw)) {
+    for (const [name, topology] of topologiesWithRegistry(raw)) {
+      if ('alert' in topology) continue
+      topology['alert'] = false
+      notes.push(`The topology ${name} gets alert: false, because a controller sends no health reports.`)
+    }
   }
   if (hasOwnAuth(raw)) return { raw, notes, tokens: [] }
   const [nodes, readers] = [newToken(), newToken()]
@@ -105,6 +118,11 @@ export function configForHost(given: RawConfig, store: object): HostConfig {
     `  ${readers.token}`,
   ]
   return { raw: { ...raw, auth }, notes, tokens }
+}
+
+/** Whether a config has `mode: controller`. */
+export function isControllerConfig({ distribution }: RawConfig): boolean {
+  return fieldsOf(fieldsOf(distribution)['beam'])['mode'] === 'controller'
 }
 
 /** Whether a config says who may call a deployed function. `auth: local` is only for a trial. */

@@ -6,7 +6,7 @@ import type { RawConfig } from '../deploy/function-config.ts'
 import type { FunctionHost } from '../shared/function-project.ts'
 import type { Step } from '../shared/steps.ts'
 import { type DeploymentKind, type DeploymentName, findExistingName, nameDeployment } from './deployment-name.ts'
-import { topologiesWithRegistry } from './function-config.ts'
+import { topologiesWithDefaultAlert, topologiesWithRegistry } from './function-config.ts'
 import { type InitOutput, withArchive } from './output.ts'
 import type { PackageArchive } from './package-archive.ts'
 import { readApplication } from './project/application.ts'
@@ -44,8 +44,8 @@ export interface HostOutput extends InitOutput {
   readonly tokens?: Step
 }
 
-/** The part of the manual about `alert` and `?strict`. */
-export const ALERT_GUIDE = 'docs/reference/monitoring.md#a-dead-cluster'
+/** The part of the manual about `alert` and uptime monitors. */
+const ALERT_GUIDE = 'docs/reference/monitoring.md#a-dead-cluster'
 
 /** The directory of an app's first deployment on a host. */
 export function mainDirectory(host: FunctionHost): string {
@@ -97,11 +97,19 @@ export function packageDirectory(
   return { ...withArchive(first, name, archive), directory: name }
 }
 
-/** Says how to monitor each topology with a registry, which forgets its dead nodes. */
+/** Says when to turn off the alert that a registry has by default. A Worker has no such alert. */
+export function alertNotes(raw: RawConfig): string[] {
+  return topologiesWithDefaultAlert(raw).flatMap((topology) => [
+    `The alert of the topology ${topology} fires after 5 minutes without a connected cluster: ${ALERT_GUIDE}.`,
+    'If its nodes send no health reports, as with cron.sh or a controller, set alert: false in it.',
+  ])
+}
+
+/** Says how to monitor each topology with a registry. */
 export function monitorNotes(raw: RawConfig): string[] {
   return topologiesWithRegistry(raw).map(([topology]) => {
-    const path = `/v1/topologies/${encodeURIComponent(topology)}/health?strict&members=N`
-    return `To notice dead nodes, point an uptime monitor at ${path}, for N nodes: ${ALERT_GUIDE}.`
+    const path = `/v1/topologies/${encodeURIComponent(topology)}/health`
+    return `To notice dead nodes, point an uptime monitor at ${path}: ${ALERT_GUIDE}.`
   })
 }
 

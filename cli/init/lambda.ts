@@ -3,17 +3,10 @@ import { stringify } from 'yaml'
 import { OWN_TABLE, readDeployment, readScheduled } from '../deploy/lambda.ts'
 import { functionPart, type RawConfig } from '../deploy/function-config.ts'
 import { CDK_DEPLOY } from '../shared/function-project.ts'
-import { findExistingName } from './deployment-name.ts'
-import {
-  configForHost,
-  functionConfigText,
-  hasOwnAuth,
-  type HostConfig,
-  topologiesWithRegistry,
-} from './function-config.ts'
+import { configForHost, functionConfigText, hasOwnAuth, isControllerConfig } from './function-config.ts'
 import { CONFIG } from './output.ts'
 import {
-  ALERT_GUIDE,
+  alertNotes,
   type HostOutput,
   type ProjectConfig,
   jsonText,
@@ -24,6 +17,8 @@ import {
 } from './function-directory.ts'
 import type { PackageArchive } from './package-archive.ts'
 import { TEMPLATES } from './templates.ts'
+
+const STORE = { store: 'dynamodb', table: OWN_TABLE }
 
 const scheduledNotes = (directory: string): string[] => [
   `Change the config in ${directory}/${CONFIG}. It is validated before each deployment.`,
@@ -41,7 +36,7 @@ export function lambdaFiles(given: ProjectConfig, archive: PackageArchive): Host
   const { raw: written, file, directory = mainDirectory('lambda') } = given
   const isScheduled = isScheduledConfig(written)
   const { name, notes: nameNotes } = nameFunction(given, isScheduled ? 'scheduled' : 'lambda')
-  const { raw, notes, tokens } = isScheduled ? { raw: written, notes: [], tokens: [] } : functionConfig(given, name)
+  const { raw, notes, tokens } = isScheduled ? { raw: written, notes: [], tokens: [] } : configForHost(written, STORE)
   const deployed = withoutLiteralSecrets(isScheduled ? { ...raw, agent: undefined } : functionPart(raw), given)
   const read = isScheduled ? readScheduled : readDeployment
   const { config, variables, warnings = [] } = read(stringify(deployed.raw), { file, env: deployed.env })
@@ -55,7 +50,7 @@ export function lambdaFiles(given: ProjectConfig, archive: PackageArchive): Host
       '.gitignore': 'node_modules\ndist\n',
       ...(isScheduled ? scheduledStack : functionStack),
     },
-    notes: [...notes, ...nameNotes, ...deployed.notes, ...(isScheduled ? scheduledNotes(directory) : [])],
+    notes: [...notes, ...nameNotes, ...deployed.notes, ...(isScheduled ? scheduledNotes(directory) : alertNotes(raw))],
     next: [
       ...deployed.next,
       ...variables.map(
@@ -75,18 +70,5 @@ export function lambdaFiles(given: ProjectConfig, archive: PackageArchive): Host
 
 /** Whether a config is deployed as a scheduled controller. */
 export function isScheduledConfig(raw: RawConfig): boolean {
-  const { mode } = (raw['distribution'] as { beam?: RawConfig } | undefined)?.beam ?? {}
-  return mode === 'controller' && !hasOwnAuth(raw)
-}
-
-/** Only a new stack gets `alert`. An existing one may have healthy nodes that send no reports. */
-function functionConfig(given: ProjectConfig, stack: string): HostConfig {
-  const config = configForHost(given.raw, { store: 'dynamodb', table: OWN_TABLE })
-  const withNote = (note: string) => ({ ...config, notes: [...config.notes, `${note}: ${ALERT_GUIDE}.`] })
-  const undecided = topologiesWithRegistry(config.raw).filter(([, topology]) => !('alert' in topology))
-  if (undecided.length === 0) return config
-  const exists = findExistingName(given.files, 'lambda')?.claims?.some(({ value }) => value === stack)
-  if (exists) return withNote('For an alarm on a dead cluster, set alert: true')
-  for (const [, topology] of undecided) topology['alert'] = true
-  return withNote('With alert: true, a dead cluster raises an alarm after 5 minutes')
+  return isControllerConfig(raw) && !hasOwnAuth(raw)
 }

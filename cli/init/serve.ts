@@ -5,6 +5,7 @@ import { functionPart, variablesOf } from '../deploy/function-config.ts'
 import { DEPLOYMENT_FIELD } from '../shared/function-project.ts'
 import { configForHost, functionConfigText } from './function-config.ts'
 import {
+  alertNotes,
   type HostOutput,
   mainDirectory,
   monitorNotes,
@@ -39,7 +40,7 @@ export function serveFiles(given: ProjectConfig, archive: PackageArchive): HostO
       scripts: { start: `exec rollcall serve${isOpen ? '' : ' --host 0.0.0.0'}` },
     },
     files: { [CONFIG]: functionConfigText(deployed.raw), '.gitignore': 'node_modules\nrollcall.db*\n' },
-    notes: [...notes, ...deployed.notes, `${listening} ${HOSTING}`, ...monitorNotes(raw)],
+    notes: [...notes, ...deployed.notes, `${listening} ${HOSTING}`, ...monitorNotes(raw), ...alertNotes(raw)],
     next: [...variablesOf(JSON.stringify(deployed.raw)).map((name) => `export ${name}=...`), 'npm start'],
   }
   const warnings = (config.warnings ?? []).map(({ message }) => message)

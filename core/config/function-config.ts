@@ -47,7 +47,11 @@ export interface TopologyConfig extends Dialable, ResolvedPolicy {
   mesh?: MeshShape | undefined
   /** With `basename`, the nodes that share a name before the `@` form a cluster of their own. @default no groups */
   groupBy?: 'basename' | undefined
-  /** Whether Prometheus and the Lambda stack alert if the cluster is not `connected`. @default false */
+  /**
+   * Whether Prometheus and the Lambda stack alert if the cluster is not `connected`. Parsing sets it for a topology
+   * with a registry, unless the config has `alert: false`.
+   * @default false
+   */
   alert?: boolean | undefined
 }
 
@@ -222,6 +226,8 @@ export function topologyConfigs(
     Object.entries(topologies).map(
       ([topology, { interval, sources: entries, hosts, policy, mesh, groupBy, alert }]) => {
         const sources = sourceConfigs(entries, { file, topology, schemas })
+        // Only a registry lets every instance see all health reports. Without one, a healthy cluster may be `unknown`.
+        const hasAlert = alert ?? hasRegistry(sources)
         const config = {
           intervalMs: interval,
           sources,
@@ -229,7 +235,7 @@ export function topologyConfigs(
           ...resolvePolicy(policy, mesh),
           ...(mesh && { mesh }),
           ...(groupBy && { groupBy }),
-          ...(alert && { alert }),
+          ...(hasAlert && { alert: true }),
         }
         return [topology, config]
       },
@@ -243,8 +249,12 @@ function resolveHosts(
   sources: readonly SourceConfig[],
 ): Pick<TopologyConfig, 'hosts' | 'registryHosts'> {
   if (hosts !== undefined) return hosts === 'any' ? {} : { hosts }
-  if (!sources.some(({ kind }) => kind === 'registry')) return {}
+  if (!hasRegistry(sources)) return {}
   return sources.length === 1 ? { hosts: PRIVATE_HOSTS } : { registryHosts: PRIVATE_HOSTS }
+}
+
+function hasRegistry(sources: readonly SourceConfig[]): boolean {
+  return sources.some(({ kind }) => kind === 'registry')
 }
 
 function sourceConfigs(

@@ -1,4 +1,4 @@
-// The data for the CloudWatch alarm of each topology with `alert: true`: see infra/aws/discovery-function.ts.
+// The data for the CloudWatch alarm of each topology whose `alert` is on: see infra/aws/discovery-function.ts.
 //
 // Silence says nothing, because a dead cluster, an app that is scaled to zero and one with a rare cron job are all
 // silent. So the stack invokes the function once a minute, and it logs each verdict. A long deploy may be connected

@@ -119,7 +119,7 @@ groups:
           summary: "The cluster of {{ $labels.topology }} is degraded"
           description: A node is out, or the cluster is split. rollcall status --url URL names the nodes and the cause.
       - alert: RollcallClusterNotConnected
-        # Only topologies with `alert: true` have this metric. The range bridges a restart of the function.
+        # Only topologies whose `alert` is on have this metric. The range bridges a restart of the function.
         expr: min without (instance, pod) (last_over_time(rollcall_function_alert[2m])) == 1
         for: 5m
         labels: { severity: critical }

@@ -426,10 +426,10 @@ describe('the stack', { skip: missingCdk() }, async () => {
     )
   })
 
-  test('checks each topology with alert: true once a minute, and alarms after five without connected', () => {
+  test('checks each topology with a registry once a minute, and alarms after five without connected', () => {
     const topic = 'arn:aws:sns:eu-west-1:123456789012:alarms'
-    const others = `  café: { sources: [{ ${REGISTRY} }], alert: true }\n  off: { sources: [{ ${REGISTRY} }] }`
-    const made = template(read([REGISTRY], { rest: `    alert: true\n${others}\n${AUTH}` }), { alarmTopic: topic })
+    const others = `  café: { sources: [{ ${REGISTRY} }], alert: true }\n  off: { sources: [{ ${REGISTRY} }], alert: false }`
+    const made = template(read([REGISTRY], { rest: `${others}\n${AUTH}` }), { alarmTopic: topic })
     const { ScheduleExpression, Targets } = only(made, 'AWS::Events::Rule')
     assert.deepEqual([ScheduleExpression, Targets[0].Input], ['rate(1 minute)', undefined])
     const { FilterPattern, MetricTransformations } = resources(made, 'AWS::Logs::MetricFilter').at(-1)
@@ -454,7 +454,8 @@ describe('the stack', { skip: missingCdk() }, async () => {
         AlarmActions: [topic],
       })),
     )
-    assert.doesNotMatch(JSON.stringify(template(read([REGISTRY]))), /NotConnected|AWS::Events|EventInvokeConfig/)
+    const withoutAlert = template(read([REGISTRY], { rest: `    alert: false\n${AUTH}` }))
+    assert.doesNotMatch(JSON.stringify(withoutAlert), /NotConnected|AWS::Events|EventInvokeConfig/)
   })
 
   test('calls a controller in its network once a minute, without retries and without a URL', () => {

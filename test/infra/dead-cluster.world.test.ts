@@ -19,10 +19,10 @@ const FOR_S = isFull ? 300 : 60
 const PATIENT = { timeoutMs: 600_000, intervalMs: 500 }
 const sources = [{ registry: { store: 'memory' } }]
 const topologies = {
-  web: { sources, alert: true },
-  alive: { sources, alert: true },
-  scaled: { sources, alert: true, policy: { minPeers: 0 } },
-  unwatched: { sources },
+  web: { sources },
+  alive: { sources },
+  scaled: { sources, policy: { minPeers: 0 } },
+  unwatched: { sources, alert: false },
 }
 
 async function readRules(): Promise<string> {

@@ -4,20 +4,24 @@ import { existsSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fieldsOf } from '../../../agent/config/yaml.ts'
-import { type FunctionProject, readJsonFile, readTextFile } from '../../shared/function-project.ts'
+import { requireMap } from '../../deploy/function-config.ts'
+import { deployedConfigFile, type FunctionProject, readJsonFile, readTextFile } from '../../shared/function-project.ts'
+import { readCommandConfig } from '../../shared/read-config.ts'
 import { shellWord } from '../../shared/shell-word.ts'
 import type { Step } from '../../shared/steps.ts'
+import { alertNotes } from '../function-directory.ts'
 import { section } from '../report.ts'
 import { TEMPLATES } from '../templates.ts'
 import { WORKER_PACKAGES } from '../worker.ts'
 import { isOlder, versionIn } from './versions.ts'
 
 /** One step for each edit that can follow the upgrade. Throws `config` if one of its files cannot be read. */
-export function manualEdits({ directory, host }: FunctionProject, isScheduled: boolean): Step[] {
-  if (host === 'serve') return []
+export async function manualEdits(project: FunctionProject, isScheduled: boolean): Promise<Step[]> {
+  const { directory, host } = project
+  if (host === 'serve') return [await alertEdits(project)]
   if (host === 'worker') return [packageEdits(directory, WORKER_PACKAGES)]
   const stack = isScheduled ? TEMPLATES.scheduledStack : TEMPLATES.functionStack
-  return [packageEdits(directory, TEMPLATES.stackPackages), stackEdits(directory, stack)]
+  return [await alertEdits(project), packageEdits(directory, TEMPLATES.stackPackages), stackEdits(directory, stack)]
 }
 
 /** The edits without which this version would not start. Throws `config` if package.json cannot be read. */
@@ -27,6 +31,13 @@ export function requiredEdits({ directory }: FunctionProject): string[] {
   const version = versionIn(String(fieldsOf(readJsonFile(file)['dependencies'])['node']))
   if (version === undefined || !isOlder(version, '26.0.0')) return []
   return [`In ${file}, remove the dependency "node": it is ${version}, and rollcall needs Node.js 26 or later.`]
+}
+
+/** No file shows whether the nodes send reports, so only the user can tell whether this edit is needed. */
+async function alertEdits(project: FunctionProject): Promise<Step> {
+  const file = await deployedConfigFile(project)
+  const raw = requireMap(await readCommandConfig(file), file)
+  return section(`Check ${file}:`, alertNotes(raw))
 }
 
 function packageEdits(directory: string, wanted: Readonly<Record<string, string>>): Step {

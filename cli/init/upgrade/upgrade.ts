@@ -77,7 +77,7 @@ export async function upgradeProjects(host: FunctionHost, { flag, pack }: Upgrad
       `This rollcall has no package to upgrade with, as in the single executable. ${advice}`,
     )
   }
-  const edits = projects.map((project) => manualEdits(project, project.isScheduled))
+  const edits = await Promise.all(projects.map((project) => manualEdits(project, project.isScheduled)))
   const entries = projects.flatMap((project) => newFiles(project, { file, bytes }))
   // A Ctrl-C that came meanwhile ends the command here, before anything is written.
   await yieldToLoop()

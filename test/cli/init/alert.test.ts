@@ -4,6 +4,8 @@ import { readDeployment } from '../../../cli/deploy/index.ts'
 import type { ProjectConfig } from '../../../cli/init/function-directory.ts'
 import { lambdaFiles } from '../../../cli/init/lambda.ts'
 import { openProject } from '../../../cli/init/project/project-files.ts'
+import { serveFiles } from '../../../cli/init/serve.ts'
+import { manualEdits } from '../../../cli/init/upgrade/manual-edits.ts'
 import { workerFiles } from '../../../cli/init/worker.ts'
 import { directoryWith } from '../set-up.ts'
 import { ARCHIVE, NEW_CONFIG } from './projects.ts'
@@ -16,7 +18,7 @@ function alertsOf(project: Partial<ProjectConfig>): readonly string[] | undefine
 }
 
 describe('the alert for a dead cluster, after init', { timeout: 60_000 }, () => {
-  it('is on for each registry of a new stack, unless the config turns it off', () => {
+  it('is on for each registry of a stack, unless the config turns it off', () => {
     assert.deepEqual(alertsOf({}), ['web'])
     const listed = { static: { nodes: ['a@h'] } }
     const topologies = {
@@ -27,14 +29,39 @@ describe('the alert for a dead cluster, after init', { timeout: 60_000 }, () => 
     assert.deepEqual(alertsOf({ raw: { topologies } }), ['both'])
   })
 
-  it('stays off for a stack that is generated again', async (t) => {
-    const old = { 'a.old/cdk.json': { context: { name: 'shop-rollcall' } }, 'a.old/rollcall.yaml': '' }
-    const files = openProject(await directoryWith(t, old))
-    const alerts = [undefined, 'shop', 'shop-staging'].map((flag) => alertsOf({ files, flag }))
-    assert.deepEqual(alerts, [undefined, undefined, ['web']])
+  it('needs no line in the config, and init says when to turn it off', () => {
+    for (const generate of [lambdaFiles, serveFiles]) {
+      const { served, notes } = generate(PROJECT, ARCHIVE)
+      assert.doesNotMatch(JSON.stringify(served), /alert/)
+      assert.match(notes.join('\n'), /topology web .*\n.*cron\.sh.*alert: false/)
+    }
   })
 
-  it('is a path for an uptime monitor on a Worker', () => {
-    assert.match(workerFiles(PROJECT, ARCHIVE).notes.join('\n'), /\/v1\/topologies\/web\/health\?strict/)
+  it("is off for a controller's config, unless that turns it on", () => {
+    const sources = [{ registry: {} }]
+    const raw = {
+      auth: 'none',
+      distribution: { beam: { mode: 'controller' } },
+      topologies: { web: { sources }, on: { sources, alert: true } },
+    }
+    assert.deepEqual(alertsOf({ raw }), ['on'])
+  })
+
+  it('is named by an upgrade, unless the config has decided', async (t) => {
+    const sources = [{ registry: {} }]
+    const topologies = { web: { sources }, off: { sources, alert: false }, listed: { sources: ['none'] } }
+    const directory = await directoryWith(t, {
+      'rollcall.yaml': JSON.stringify({ topologies }),
+      'package.json': {},
+      'cdk.json': { context: { config: 'rollcall.yaml' } },
+    })
+    for (const host of ['serve', 'lambda'] as const) {
+      const [step] = await manualEdits({ directory, host }, false)
+      assert.match(step.join('\n'), /^Check .*rollcall\.yaml:\n.*topology web .*\n.*alert: false.*$/)
+    }
+  })
+
+  it('is a path without a query for an uptime monitor on a Worker', () => {
+    assert.match(workerFiles(PROJECT, ARCHIVE).notes.join('\n'), /\/v1\/topologies\/web\/health: /)
   })
 })

@@ -236,7 +236,11 @@ for (const [host, namedIn] of Object.entries(NAMED_IN)) {
         expected[`${directory}/${NEW.file}`] = 'new'
         expected[`${directory}/package.json`] = expected[`${directory}/package.json`].replace(OLD.file, NEW.file)
       }
-      assert.match(await upgrade(host), new RegExp(`^1\\. Deploy.*\\n +\\(cd ${staging} .*\\n +\\(cd ${main} `, 'm'))
+      const printed = await upgrade(host)
+      // Only a Worker has no alert, which each environment must check before its deployment.
+      const checks = host === 'worker' ? 0 : 2
+      assert.equal(printed.split('alert: false').length - 1, checks)
+      assert.match(printed, new RegExp(`^${checks + 1}\\. Deploy.*\\n +\\(cd ${staging} .*\\n +\\(cd ${main} `, 'm'))
       assert.deepEqual(snapshot(), expected)
       assert.match(await upgrade(host), /already has.*from a newer tarball/s)
       assert.deepEqual(snapshot(), expected)

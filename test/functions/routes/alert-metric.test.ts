@@ -15,15 +15,16 @@ function scraperOf(topologies: object, loaders = {}): () => Promise<unknown> {
 }
 
 describe('rollcall_function_alert', { timeout: 60_000 }, () => {
-  it('has the topologies that opt in, also in a function that no node has ever called', async () => {
+  it('has each topology with a registry unless it opts out, and others that opt in, also in a function that no node has ever called', async () => {
     const sources = [{ registry: {} }]
     const scrape = scraperOf({
-      dead: { sources, alert: true },
-      scaled: { sources, alert: true, policy },
+      dead: { sources },
+      scaled: { sources, policy },
       off: { sources, alert: false },
-      unset: { sources },
+      unset: { sources: ['none'] },
+      on: { sources: ['none'], alert: true, policy },
     })
-    assert.deepEqual(await scrape(), ['{topology="dead"} 1', '{topology="scaled"} 0'])
+    assert.deepEqual(await scrape(), ['{topology="dead"} 1', '{topology="scaled"} 0', '{topology="on"} 0'])
   })
 
   it('waits for a slow source if nobody else has called lately', async (t) => {

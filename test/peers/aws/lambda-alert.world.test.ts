@@ -14,7 +14,7 @@ test('a Lambda instance that no node calls tells a dead cluster from a live one 
   t.after(() => moto.kill())
   await createTable(moto.url, 'leases')
   const sources = [{ registry: { store: 'dynamodb', table: 'leases', endpoint: moto.url, ttl: '10s' } }]
-  const web = { interval: '100ms', sources, hosts: 'any', alert: true }
+  const web = { interval: '100ms', sources, hosts: 'any' }
   const topologies = { web, dead: web, scaled: { ...web, policy: { minPeers: 0 } } }
   const ROLLCALL_CONFIG = JSON.stringify({ topologies, auth: 'none', log: { level: 'error' } })
   const environment = { ROLLCALL_CONFIG, ...CREDENTIALS, AWS_LAMBDA_LOG_FORMAT: 'JSON' }
