@@ -12,9 +12,10 @@ export type ScheduledHandler = (event?: unknown, context?: { getRemainingTimeInM
 const SHARE_OF_TIME = 0.8
 
 /**
- * Creates the handler that connects all listed nodes to each other, with the config in `ROLLCALL_CONFIG` of `env`. Rejects with `config` if that is
- * invalid. An invocation fails with `not_formed` if a running node could not be connected. Each invocation closes its own connections, because
- * Lambda freezes the process between two of them.
+ * Creates the handler that connects all listed nodes to each other, with the config in `ROLLCALL_CONFIG` of `env`.
+ * Rejects with `config` if that is invalid. An invocation fails with `not_formed` if a running node could not be
+ * connected, or if it has logged an error. Each invocation closes its own connections, because Lambda freezes the
+ * process between two of them.
  *
  * @example
  * import { createHandler } from 'rollcall/agent/lambda'

@@ -11,6 +11,7 @@ import { assembleLoop } from './loop.ts'
 import { awaitingLookups } from './run/await-lookups.ts'
 import { type AgentFailure, DISCOVER_TIMEOUT_MS, type Discovery } from './run/discover.ts'
 import {
+  recordErrors,
   reportDownSources,
   reportEmptyLists,
   reportSilentMajority,
@@ -18,6 +19,8 @@ import {
 } from './run/round-errors.ts'
 import type { HostSeams } from './seams.ts'
 import { whyRoundFailed } from './state/verdicts.ts'
+
+type RoundOptions = HostSeams & { log: Log; timeoutMs?: number }
 
 /** The time limit of a scheduled round. It must end before the next minute's round begins: a node accepts only one connection for each name. */
 export const MAX_ROUND_MS = 45_000
@@ -29,13 +32,22 @@ const MIN_ATTEMPT_MS = 5_000
 const LOOKUP_SHARE = 1 / 6
 
 /**
- * Runs an agent for one round: it queries the sources, plans and dials. Throws `not_formed` with the causes if the node has not joined its cluster
- * by then or, for a controller, if any listed node that is running has not. A controller whose name is in use retries with backoff, and ends without
- * an error at its time limit.
+ * Runs an agent for one round: it queries the sources, plans and dials. Throws `not_formed` with the causes if the node
+ * has not joined its cluster by then or, for a controller, if any listed node that is running has not. It also throws
+ * that if the round has logged an error. Either way, it has saved the state first.
  */
-export async function runRound(
+export async function runRound(config: Config, options: RoundOptions): Promise<Discovery> {
+  const log = recordErrors(options.log)
+  const discovery = await attemptWhileNameInUse(config, { ...options, log })
+  if (log.errorCodes.size === 0) return discovery
+  const codes = [...log.errorCodes].join(', ')
+  throw new RollcallError('not_formed', `The round has failed with an error (${codes}). See the log for the cause.`)
+}
+
+/** A controller whose name is in use retries with backoff, and ends without an error at its time limit. */
+async function attemptWhileNameInUse(
   config: Config,
-  { timeoutMs = DISCOVER_TIMEOUT_MS, ...seams }: HostSeams & { log: Log; timeoutMs?: number },
+  { timeoutMs = DISCOVER_TIMEOUT_MS, ...seams }: RoundOptions,
 ): Promise<Discovery> {
   const endsAt = Date.now() + timeoutMs
   for (let attempts = 0, remainingMs = timeoutMs; ; attempts++) {

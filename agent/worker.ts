@@ -12,9 +12,9 @@ import { MAX_ROUND_MS, runRound } from './once.ts'
 let busyUntil = 0
 
 /**
- * The `scheduled` handler of a Worker. It connects all listed nodes to each other in one round, with the config in the variable `ROLLCALL_CONFIG`,
- * and reaches them through the VPC Network binding `NETWORK`. Rejects with `config` if either is invalid, and with `not_formed` if a
- * running node could not be connected.
+ * The `scheduled` handler of a Worker. It connects all listed nodes to each other in one round, with the config in the
+ * variable `ROLLCALL_CONFIG`, and reaches them through the VPC Network binding `NETWORK`. Rejects with `config` if
+ * either is invalid, and with `not_formed` if a running node could not be connected, or the round has logged an error.
  *
  * @example
  * import { scheduled } from 'rollcall/agent/worker'

@@ -1,5 +1,5 @@
-// What a single round logs as an error although it does not fail. A cron job logs only errors, and cron mails them, so
-// each must be something that no later run can repair.
+// What a single round logs as an error although its cluster may be formed. Each error fails the round, which is all that
+// a scheduler sees, and cron mails it. So each must be something that no later run can repair.
 import type { Config } from '../../core/config/config.ts'
 import { joinMessages } from '../../core/common/excerpt.ts'
 import { ownEntry, type SourceState, type State } from '../../core/plan/state.ts'
@@ -38,6 +38,29 @@ export function withLastingFaultsAsErrors(log: Log): Log {
     warn: (fields: { type?: unknown; code?: unknown }, message) =>
       log[LASTING_FAULTS.has(fields.type ?? fields.code) ? 'error' : 'warn'](fields, message),
     error: (fields, message) => log.error(fields, message),
+  }
+}
+
+/** A log that remembers its errors. */
+export interface RecordingLog extends Log {
+  /** The code or event type of each error so far, whether or not the log's level has let it through. */
+  readonly errorCodes: ReadonlySet<string>
+}
+
+/** Passes every line on to `log`, and remembers the errors. */
+export function recordErrors(log: Log): RecordingLog {
+  const errorCodes = new Set<string>()
+  return {
+    errorCodes,
+    debug: (fields, message) => log.debug(fields, message),
+    info: (fields, message) => log.info(fields, message),
+    warn: (fields, message) => log.warn(fields, message),
+    error(fields: { type?: unknown; code?: unknown } | undefined, message) {
+      // A plugin may log anything, also without fields.
+      const code = fields?.type ?? fields?.code
+      errorCodes.add(typeof code === 'string' ? code : 'no code')
+      log.error(fields ?? {}, message)
+    },
   }
 }
 

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
+import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { createHandler } from '../../agent/lambda.ts'
 import { parseScheduledConfig } from '../../agent/config/scheduled.ts'
+import { directoryWith } from '../cli/set-up.ts'
 import { serveLoopback } from '../support/loopback.ts'
 
 function configOf(source: object, mode = 'controller') {
@@ -36,6 +38,21 @@ describe('the handler of a controller on Lambda', () => {
     const { url } = await serveLoopback(t, (_request, response) => void response.writeHead(500).end())
     const handler = await handlerOf(configOf({ function: { url } }))
     await assert.rejects(handler(), { code: 'not_formed', message: /500/ })
+  })
+
+  it('fails if its sources list nobody, unless the app may have no nodes', async () => {
+    const config = configOf(STATIC)
+    await assert.rejects((await handlerOf(config))(), { code: 'not_formed' })
+    const web = { sources: [STATIC], policy: { minPeers: 0 } }
+    await (await handlerOf({ ...config, topologies: { web } }))()
+  })
+
+  it('fails for an error that its log level hides', async (t) => {
+    const plugin = `export default { look: (_options, { log }) => (log.error({ code: 'quota' }, 'over quota'), []) }`
+    const file = join(await directoryWith(t, { 'hosts.mjs': plugin }), 'hosts.mjs')
+    const web = { sources: [{ [file]: {} }], policy: { minPeers: 0 } }
+    const handler = await handlerOf({ ...configOf(STATIC), topologies: { web } })
+    await assert.rejects(handler(), { code: 'not_formed', message: /failed with an error \(quota\)/ })
   })
 
   it('fails before Lambda would end it, if its source hangs', { timeout: 20_000 }, async (t) => {

@@ -11,11 +11,21 @@ import { remarksOf, upstreamNotice } from '../../../core/model/notice.ts'
 import { serve } from '../../../functions/node.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { emitEvent } from '../../../runtime/emit-event.ts'
+import type { Log } from '../../../runtime/log.ts'
 import { createFakeMesh } from '../../support/fakes.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 import { complete, createMemoryLog, createScripted, failing } from '../../support/scripted.ts'
 import { HANG_MS } from '../../support/until.ts'
 import { directoryWith, IDLE } from '../set-up.ts'
+
+/** Waits for a round, and returns its error lines. The round must fail if there is one, and only then. */
+async function errorsAfter(round: Promise<unknown>, { lines }: ReturnType<typeof createMemoryLog>) {
+  const [result] = await Promise.allSettled([round])
+  const errors = lines.filter(({ level }) => level === 'error')
+  if (errors.length === 0) assert.equal(result.status, 'fulfilled', result.reason)
+  else await assert.rejects(round, { code: 'not_formed', message: /failed with an error/ })
+  return errors
+}
 
 test('`once` writes its state to the file of --state, else to that of the config', async (t) => {
   const states = await directoryWith(t)
@@ -84,7 +94,7 @@ test('a node is not alone while a source of its discovery function is down', asy
   assert.ok(log.lines.some(({ level, message }) => level === 'error' && message.includes('inventory is down')))
 })
 
-describe('a round logs an error, which cron mails', () => {
+describe('a round logs an error and fails', () => {
   const MINUTE_MS = 60_000
   const [healthy, down] = [complete('a@h', 'b@h'), failing(new Error('the inventory is down'))]
 
@@ -104,8 +114,8 @@ describe('a round logs an error, which cron mails', () => {
       offsetMs += minutes * MINUTE_MS
       const log = createMemoryLog()
       const loadSource = async ({ id }) => createScripted(id === 'inventory' ? look : healthy).source
-      await runRound(config, { log, clock, distribution, loadSource })
-      return log.lines.flatMap(({ level, message }) => (level === 'error' ? message : []))
+      const errors = await errorsAfter(runRound(config, { log, clock, distribution, loadSource }), log)
+      return errors.map(({ message }) => message)
     }
   }
 
@@ -159,8 +169,8 @@ describe('a round whose sources list nobody', () => {
     for (const look of looks) {
       const log = createMemoryLog()
       const { source } = createScripted(look)
-      await runRound(config, { log, distribution: createFakeMesh('a@h'), loadSource: async () => source })
-      errors.push(log.lines.flatMap(({ level, message }) => (level === 'error' ? message : [])).join())
+      const round = runRound(config, { log, distribution: createFakeMesh('a@h'), loadSource: async () => source })
+      errors.push((await errorsAfter(round, log)).map(({ message }) => message).join())
     }
     return errors
   }
@@ -176,6 +186,36 @@ describe('a round whose sources list nobody', () => {
     assert.match((await errorsOf([empty], {})).join(), /list no node/)
     assert.deepEqual(await errorsOf([empty], { policy: { minPeers: 0 } }), [''])
   })
+})
+
+test('a round fails for an error at its stop, also one without fields', async () => {
+  const topologies = { web: { sources: [{ static: { nodes: [] } }] } }
+  const config = parseConfig({ node: 'a@h', topologies }, { file: 'test', env: {} })
+  let sourceLog: Log
+  const { source } = createScripted((context) => {
+    sourceLog = context.log
+    return complete('a@h')(context)
+  })
+  const distribution = createFakeMesh('a@h', { close: async () => sourceLog.error(undefined, 'cleanup failed') })
+  const log = createMemoryLog()
+  const errors = await errorsAfter(runRound(config, { log, distribution, loadSource: async () => source }), log)
+  assert.equal(errors.length, 1)
+})
+
+test("the first round with a new registry passes, although the registry's list is partial", async (t) => {
+  const origin = { file: 'test', env: {} }
+  const served = { web: { hosts: 'any', sources: [{ registry: { store: 'memory', ttl: '3m' } }] } }
+  const { url, close } = await serve({
+    config: parseConfig({ auth: 'local', topologies: served }, origin),
+    log: createMemoryLog(),
+    port: 0,
+  })
+  t.after(close)
+  const web = { interval: '1m', sources: [{ function: { url, register: true, timeout: `${HANG_MS}ms` } }] }
+  for (const node of ['a@h', 'b@h']) {
+    const config = parseConfig({ node, topologies: { web } }, origin)
+    await runRound(config, { log: createMemoryLog(), distribution: createFakeMesh(node), timeoutMs: HANG_MS })
+  }
 })
 
 test('a round logs an error if its lease ends before the next one, whether or not it asks for a ttl', async (t) => {
@@ -194,8 +234,8 @@ test('a round logs an error if its lease ends before the next one, whether or no
     const own = { interval: '1m', sources: [{ function: { url, register, timeout: `${HANG_MS}ms` } }] }
     const config = parseConfig({ node: 'a@h', topologies: { short: own, long: own } }, origin)
     const log = createMemoryLog()
-    await runRound(config, { log, distribution: createFakeMesh('a@h'), timeoutMs: HANG_MS })
-    const errors = log.lines.filter(({ level }) => level === 'error')
+    const round = runRound(config, { log, distribution: createFakeMesh('a@h'), timeoutMs: HANG_MS })
+    const errors = await errorsAfter(round, log)
     assert.deepEqual(
       errors.map(({ fields }) => [fields.topology, fields.code]),
       [['short', 'lease_too_short']],
