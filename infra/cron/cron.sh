@@ -1,11 +1,19 @@
 #!/bin/sh
-# Registers this node with a discovery function for three minutes, and connects it to its cluster. It prints nothing if all is well.
+# Registers this node with a discovery function for three minutes, and connects it to its cluster.
+# It prints nothing if all is well. Otherwise it exits with 1, which is all that a scheduler sees.
 # Run it each minute in the directory of an Elixir release, where it keeps its state. See docs/guides/scheduled.md.
 #   ROLLCALL_URL, ROLLCALL_TOKEN  the discovery function
 #   SELF                          the name of the node
 #   REGISTER=no                   for a topology without a registry
 set -euf
 topology="${ROLLCALL_URL%/}/v1/topologies/web"
+status=0
+
+# Prints an error, and goes on: the node must still be connected, and the state saved.
+report() {
+  echo "$1"
+  status=1
+}
 
 # Saves the response in response.txt, or prints the error. The token goes through stdin, because other users can read a command line.
 call() {
@@ -54,7 +62,7 @@ if [ "${REGISTER:-yes}" != no ]; then
   call -X PUT "$topology/members/$SELF" -d "{\"id\":\"cron-$creation\",\"ttlMs\":180000}"
   ttl=$(sed -n 's/^ttl //p' response.txt)
   if [ "${ttl:-180000}" -le 60000 ]; then
-    echo "The lease of $SELF ends before the next run. Set the ttl of the function's registry to 3m."
+    report "The lease of $SELF ends before the next run. Set the ttl of the function's registry to 3m."
   fi
 fi
 
@@ -80,12 +88,12 @@ if grep '^source [^ ]* failed' plan.txt; then
 fi
 
 if grep -qx container plan.txt; then
-  echo "$SELF is outside the topology's hosts, and is named after its container. Use the naming script: docs/guides/node-names.md."
+  report "$SELF is outside the topology's hosts, and is named after its container. Use the naming script: docs/guides/node-names.md."
   if grep -qx peers plan.txt; then exit 1; fi
 elif grep -q '^outside ' plan.txt; then
   advice=$(sed -n 's/^wildcard \(.*\)/this line under hosts: - "\1"/p' plan.txt)
   general="your subnet's range under hosts, or for a host name, a wildcard in a domain of your own."
-  echo "$SELF is outside the topology's hosts. In the function's config, add ${advice:-$general}"
+  report "$SELF is outside the topology's hosts. In the function's config, add ${advice:-$general}"
   if grep -qx peers plan.txt; then exit 1; fi
 fi
 
@@ -94,7 +102,7 @@ wanted=$(sed -n 's/^peers //p' plan.txt)
 
 # A new node can be unlisted for a moment, so the first run is quiet. With minPeers: 0, an empty list is intended.
 if [ -z "$wanted" ] && [ -n "$state" ] && ! grep -q '^policy 0 ' plan.txt && lists_nobody; then
-  echo "The sources list no node. rollcall status --url gives each source's reason."
+  report "The sources list no node. rollcall status --url gives each source's reason."
 fi
 
 # seen.txt has the peers that were once connected. Only those can be lost, unlike a listed host that has never run.
@@ -121,6 +129,7 @@ fi
 if [ "$(echo "$lost" | wc -w)" -gt "$reached" ]; then
   running=$(count_running "$(still_listed "$lost")")
   if [ "$running" -gt "$reached" ]; then
-    echo "$SELF has lost most of its cluster:$lost. Check that it can reach these nodes."
+    report "$SELF has lost most of its cluster:$lost. Check that it can reach these nodes."
   fi
 fi
+exit "$status"

@@ -119,7 +119,7 @@ describe('infra/cron/cron.sh', {
     const [first, ...others] = await startNodes(t, before.url, { REGISTER: 'no' })
     await first.run()
     await first.evaluate(':global.sync(); Enum.each(Node.list(), &Node.set_cookie(&1, :wrong)); :global.disconnect()')
-    assert.match((await first.run()).stdout, /lost most of its cluster: b@127\.0\.0\.1 c@/)
+    await assert.rejects(first.run(), { code: 1, stdout: /lost most of its cluster: b@127\.0\.0\.1 c@/ })
     await before.close()
     const after = await serveSource(port, { static: { nodes: NODES.slice(0, 1) } }, {})
     t.after(after.close)
@@ -140,19 +140,20 @@ describe('infra/cron/cron.sh', {
     await node.run()
   })
 
-  test('says if its lease ends before the next run, and exits with 0', async (t) => {
+  test('fails if its lease ends before the next run, and still saves its state', async (t) => {
     const { url, close } = await serveSource(0, { registry: { store: 'memory', ttl: '1m' } })
     t.after(close)
     const [node] = await startNodes(t, url, {}, NODES.slice(0, 1))
-    assert.match((await node.run()).stdout, /lease .* ends before the next run.*ttl/)
+    await assert.rejects(node.run(), { code: 1, stdout: /lease .* ends before the next run.*ttl/ })
+    assert.match(await readFile(join(node.path, 'plan.txt'), 'utf8'), /^state /m)
   })
 
-  test('says from its second run on that the sources list nobody, and exits with 0', async (t) => {
+  test('fails from its second run on if the sources list nobody', async (t) => {
     const { url, close } = await serveSource(0, { static: { nodes: [] } }, {})
     t.after(close)
     const [node] = await startNodes(t, url, { REGISTER: 'no' }, NODES.slice(0, 1))
     assert.equal((await node.run()).stdout, '')
-    assert.match((await node.run()).stdout, /list no node/)
+    await assert.rejects(node.run(), { code: 1, stdout: /list no node/ })
   })
 
   test('says if a source of the function fails', async (t) => {
