@@ -16,6 +16,10 @@ import { dnsLabel, findExistingName, keptNameNote } from './deployment-name.ts'
 import { type ControllerContext, dockerfileFor, type ProjectInitOutput, DIRECTORY, withArchive } from './output.ts'
 import { usesKubernetes } from './kubernetes.ts'
 
+// fly launch gives each build its own basename. Without this line, a few builds of one machine each would look like
+// nodes that were split by mistake.
+const GROUP_BY = '    groupBy: basename # each build forms its own cluster\n'
+
 /** Generates the controller app for the Fly app `app`. */
 export function flyFiles(
   app: FlyApp | undefined,
@@ -62,6 +66,8 @@ export function flyFiles(
       ...options,
     },
   }
+  // A source with a basename makes one cluster, which groups would split.
+  const groupBy = source.options.basename === undefined ? GROUP_BY : ''
   const cookie = cookieSteps(name, project.release ?? 'app', release)
   const first = {
     files: {
@@ -78,7 +84,7 @@ ${region === undefined ? '' : `primary_region = "${region}"\n`}
   memory = "256mb"
 `,
       [`${DIRECTORY}/Dockerfile`]: dockerfileFor(archive, { hasConfig: true }),
-      [`${DIRECTORY}/rollcall.yaml`]: configText(source, `Fly's DNS lists the machines of ${name}`, boot),
+      [`${DIRECTORY}/rollcall.yaml`]: configText(source, `Fly's DNS lists the machines of ${name}`, boot) + groupBy,
     },
     notes: [
       ...(known === undefined

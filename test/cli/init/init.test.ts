@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { readdir, readFile } from 'node:fs/promises'
 import { describe, it } from 'node:test'
+import { parse } from 'yaml'
 import { announce } from '../../../beam/epmd/client.ts'
+import { parseConfig } from '../../../core/config/config.ts'
 import { blocks, readDocument } from '../../support/documents.ts'
 import { freePort } from '../../support/free-ports.ts'
 import { serveOwnEpmd } from '../set-up.ts'
@@ -411,6 +413,19 @@ describe('rollcall init fly', () => {
     const announced = await init(t, { ...project, 'config/prod.exs': libcluster('LibclusterPostgres.Strategy') })
     assert.deepEqual(sourceOf(announced), { dns: { query: 'shop.internal', basename: '*' } })
     assert.match(announced.output, /basename "\*" makes one cluster/)
+  })
+
+  it('groups the nodes by basename, unless the source makes one cluster of them', async (t) => {
+    const groupByOf = async (project: Record<string, string>) => {
+      const { files } = await init(t, { ...project, 'fly.toml': 'app = "shop"' })
+      const origin = { file: 'rollcall.yaml', env: { RELEASE_COOKIE: 'a-cookie' } }
+      return parseConfig(parse(files['rollcall/rollcall.yaml']), origin).topologies.app.groupBy
+    }
+    const perMachine = { 'rel/env.sh.eex': 'export RELEASE_NODE="shop-${FLY_MACHINE_ID}@${FLY_PRIVATE_IP}"' }
+    const polling = libcluster('Cluster.Strategy.DNSPoll', 'query: "shop.internal", node_basename: "shop"')
+    assert.equal(await groupByOf(PHOENIX), 'basename')
+    assert.equal(await groupByOf({ ...PHOENIX, ...perMachine }), undefined)
+    assert.equal(await groupByOf({ 'config/prod.exs': polling }), undefined)
   })
 
   it('does not take the query of a strategy for Kubernetes', async (t) => {
