@@ -37,6 +37,18 @@ test('a shell can parse the commands of every document', async () => {
   }
 })
 
+test('every snippet of a guide that registers a node also leaves', async () => {
+  const pages = (await documents()).filter(({ path }) => /^(README|docs\/guides|examples)/.test(path))
+  for (const [language, registers, leaves] of [
+    ['js', /await join\(/, /drain\(\)[^]*SIGTERM.*SIGINT|leave\(\)/],
+    ['sh', /-X PUT/, /-X DELETE/],
+  ] as const) {
+    const snippets = pages.flatMap(({ text }) => blocks(text, language)).filter((body) => registers.test(body))
+    assert.notDeepEqual(snippets, [])
+    for (const body of snippets) assert.match(body, leaves)
+  }
+})
+
 test('the config in the Lambda variables of infra/README.md is valid', async () => {
   const { Variables } = JSON.parse(blocks(await readDocument('infra/README.md'), 'json')[0] ?? '')
   const raw = JSON.parse(Variables.ROLLCALL_CONFIG.replace(PLACEHOLDER, 'a1'.repeat(32)))

@@ -53,11 +53,13 @@ describe('the README, in a fresh clone', { skip: missing || missingPrograms('cur
     return { url: ready.exec(output())[1], output }
   }
 
-  it('runs the function in workerd, where only the printed token registers and lists a node', async (t) => {
+  it('runs the function in workerd, where only the printed token registers, lists and deregisters a node', async (t) => {
     const { url, output } = await startWorker(t, startFunction)
     const [exported, token] = /export ROLLCALL_TOKEN=(\S+)/.exec(output())
     const printed = await outputOf(t, `${exported}\n${callFunction.replace('http://localhost:8787', url)}`)
     assert.match(printed, /"members":\[\{"node":"app@10\.0\.0\.5","status":"up"/)
+    const listed = await fetch(url + MEMBERS, { headers: { authorization: `Bearer ${token}` } })
+    assert.partialDeepStrictEqual((await listed.json()).members, [{ node: 'app@10.0.0.5', status: 'leaving' }])
     assert.equal((await fetch(url + MEMBERS)).status, 401)
     assert.ok(!(await readFile(join(cwd, '.dev.vars'), 'utf8')).includes(token))
   })
