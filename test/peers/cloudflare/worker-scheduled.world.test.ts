@@ -161,7 +161,11 @@ describe('the Worker of docs/guides/scheduled.md, bundled by wrangler from the p
     const gone = Array.from({ length: 20 }, (_, index) => `Gone@127.0.1.${index + 1}`)
     const source = { static: { nodes: [...gone, ...NODES] } }
     const routeOf = (host: string) => (HOSTS.includes(host) ? undefined : 'refused')
-    await (await start(t, NODES, { source, routeOf })).connects()
+    const { worker, evaluateAll } = await start(t, NODES, { source, routeOf })
+    // Most listed nodes do not reply, which is an error.
+    assert.equal(await worker.trigger(), 'exception')
+    await worker.logged(/failed with an error \(not_connected\)/)
+    assert.equal(await evaluateAll('length(nodes())'), '4', worker.logs())
   })
 
   it('fails with the cause if the binding reaches nothing', async (t) => {
