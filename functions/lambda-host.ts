@@ -20,7 +20,7 @@ import type { LeaseStore, StoreOptions } from './stores/store.ts'
  * Creates the AWS Lambda handler, for a function URL or an API Gateway HTTP API. It reads its config from `ROLLCALL_CONFIG` in `env`, by
  * default the environment of the process. Await it when the module loads, not during a call. `basePath` is the path of an API mapping.
  * A response waits at most 4 s for the sources. A slower query continues during the next invocations.
- * An event of an EventBridge schedule makes it log whether the topologies with `alert: true` are connected.
+ * An event of an EventBridge schedule makes it log whether the topologies whose `alert` is on are connected.
  *
  * @example
  * import { createHandler } from 'rollcall/functions/lambda'

@@ -21,7 +21,7 @@ export const metrics: Route = async (_caches, { visible, figures }) => {
   return { status: 200, headers, body: renderMetrics(functionMetrics(figures(caches), alerting)) }
 }
 
-/** The metrics of one instance of the function. `alerting` names the topologies with `alert: true`. */
+/** The metrics of one instance of the function. `alerting` names the topologies whose `alert` is on. */
 export function functionMetrics({ requests, topologies }: FunctionStats, alerting: readonly string[] = []): Metric[] {
   const metric = (name: string, help: string, samples: Sample[]): Metric => {
     return { name: `rollcall_function_${name}`, type: name.endsWith('_total') ? 'counter' : 'gauge', help, samples }
@@ -54,7 +54,7 @@ export function functionMetrics({ requests, topologies }: FunctionStats, alertin
     metric('source_age_seconds', 'The age of the last response from a source, or 0 if there is none.', ages),
     metric('members', 'The number of listed members.', counts('members')),
     metric('health', '1 for the status of the cluster: connected, degraded or unknown.', healths),
-    metric('alert', '1 while the cluster is not connected, for each topology with alert: true.', alerts),
+    metric('alert', '1 while the cluster is not connected, for each topology whose alert is on.', alerts),
     metric('leases', 'The number of registered nodes.', counts('leases')),
     metric('waiting_callers', 'The number of open long polls.', counts('waiting')),
     metric('sockets', 'The number of open WebSockets of JavaScript services.', counts('sockets')),

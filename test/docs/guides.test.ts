@@ -38,7 +38,7 @@ test('a shell can parse the commands of every document', async () => {
 })
 
 test('every snippet of a guide that registers a node also leaves', async () => {
-  const pages = (await documents()).filter(({ path }) => /^(README|docs\/guides|examples)/.test(path))
+  const pages = (await documents()).filter(({ path }) => /^(README|docs|examples)/.test(path))
   for (const [language, registers, leaves] of [
     ['js', /await join\(/, /drain\(\)[^]*SIGTERM.*SIGINT|leave\(\)/],
     ['sh', /-X PUT/, /-X DELETE/],
