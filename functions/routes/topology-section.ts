@@ -93,7 +93,9 @@ function linkDocuments(topology: string): Html {
 function describeStart(topology: string, { origin, hasToken }: SectionOptions): Html {
   const url = html`<span class="origin">${origin}</span>${pathOf(topology)}/members/app@10.0.0.5`
   const header = hasToken && ' -H "Authorization: Bearer $ROLLCALL_TOKEN"'
-  return html`<p>Register the first node:</p><pre>curl -X PUT '${url}' -d '{"id":"first"}'${header}</pre>`
+  const register = html`<p>Register the first node:</p><pre>curl -X PUT '${url}' -d '{"id":"first"}'${header}</pre>`
+  const leave = html`<pre>curl -X DELETE '${url}?id=first'${header}</pre>`
+  return html`${register}<p>Unless it renews its lease or leaves, it then counts as lost. To let it leave:</p>${leave}`
 }
 
 function describeSources({ members, sources, ageMs }: MembersDocument): Html {

@@ -68,16 +68,20 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     await page.waitForSelector('[data-key=backoff]:not([open])')
   })
 
-  it('of an empty registry has a command that registers the first node', {
+  it('of an empty registry has the commands that register the first node and let it leave', {
     skip: missingPrograms('curl'),
   }, async (t) => {
     const topologies = { web: { sources: [{ registry: { store: 'memory' } }] } }
     const page = await open(t, await showFunction({ topologies, auth: 'none' }))
     await checkScreens(page)
-    await promisify(exec)((await page.evaluate('document.querySelector("pre").innerText')) as string)
+    const [register, leave] = await page.evaluate('[...document.querySelectorAll("pre")].map((pre) => pre.innerText)')
+    await promisify(exec)(register)
     await refresh(page)
     await shows(page, '1 member,')
     assert.doesNotMatch(await text(page), /curl/)
+    await promisify(exec)(leave)
+    await refresh(page)
+    await shows(page, '(leaving)')
   })
 
   it('keeps the focus, the scroll position and the open lists when faults appear above them', async (t) => {
