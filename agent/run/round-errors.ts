@@ -1,5 +1,5 @@
-// What a single round logs as an error although its cluster may be formed. Each error fails the round, which is all that
-// a scheduler sees, and cron mails it. So each must be something that no later run can repair.
+// What a single round logs as an error although its cluster may be formed. Each error fails the round, which is all
+// that a scheduler sees, and cron mails it. So each must be something that no later run can repair.
 import type { Config } from '../../core/config/config.ts'
 import { joinMessages } from '../../core/common/excerpt.ts'
 import { ownEntry, type SourceState, type State } from '../../core/plan/state.ts'

@@ -3,7 +3,7 @@
 // An expiry is *confirmed* at once while other nodes renew. Otherwise it is *pending*: after an outage of the function
 // or its store every lease has expired, although the nodes run. They get one TTL to return with the same id.
 //
-// Each instance that reads an expired lease confirms it at most once, until lost-nodes.ts has recorded that in the store.
+// Each instance that reads an expired lease confirms it at most once, until lost-nodes.ts has stored that.
 import {
   canBeLost,
   isIdle,

@@ -1,6 +1,13 @@
 // Applies the rules of core/api/losses.ts to a store. It records each confirmed loss in its lease, so that a new
 // instance gives the same verdict at once, and does not log the expiry again.
-import { endLoss, type Lease, type RegistryInstant, renewedAt } from '../../core/api/lease.ts'
+import {
+  endLoss,
+  type Lease,
+  type RegistryClock,
+  type RegistryInstant,
+  remainingMs,
+  renewedAt,
+} from '../../core/api/lease.ts'
 import { findLosses, isOpen, type Loss, recordOf } from '../../core/api/losses.ts'
 import { isCronScript } from '../../core/health/claimants.ts'
 import type { OpenLoss } from '../../core/health/registry.ts'
@@ -23,6 +30,7 @@ interface LostNodesParts {
   readonly known: Pick<LeaseReports, 'all' | 'written'>
   readonly expiries: Pick<Expiries, 'isPending'>
   readonly isShared: boolean
+  readonly instantOf: (clock: RegistryClock) => RegistryInstant
   /** The instant of the last read, if there was one. */
   readonly lastRead: () => RegistryInstant | undefined
 }
@@ -33,7 +41,8 @@ const MAX_LOSSES = 10_000
 const SHARED_BATCH = 50
 
 /** Creates the lost nodes of a registry. */
-export function createLostNodes({ change, known, expiries, isShared, lastRead }: LostNodesParts): LostNodes {
+export function createLostNodes(parts: LostNodesParts): LostNodes {
+  const { change, known, expiries, isShared, instantOf, lastRead } = parts
   const batchSize = isShared ? SHARED_BATCH : Infinity
 
   function losses(): Loss[] {
@@ -45,8 +54,10 @@ export function createLostNodes({ change, known, expiries, isShared, lastRead }:
     const { write } = await change(lease.member.node, (current, clock) => {
       // Since the read, the node may have returned, or another instance may have ended the loss.
       const isOutdated = current?.expiresAt !== lease.expiresAt || current.left || (current.replacedBy && !lease.left)
+      // The clock of the read may predate an outage that has extended the lease.
+      const isAlive = remainingMs(lease, instantOf(clock)) > 0
       // The clock stays, because it must show when a node has last got through.
-      return isOutdated ? { ttlMs: lease.ttlMs } : { ttlMs: lease.ttlMs, write: { lease, clock } }
+      return isOutdated || isAlive ? { ttlMs: lease.ttlMs } : { ttlMs: lease.ttlMs, write: { lease, clock } }
     })
     if (write) known.written(write.lease)
   }

@@ -1,5 +1,6 @@
-// Remembers that a registry has refused a node for lack of room. Such a node is no member, so only this shows it in the
-// health. The refusal is stored as the tombstone of a gateway: every instance reads that, no list has it, and it expires.
+// Remembers that a registry has refused a node for lack of room. Such a node is not a member, so only this shows it in
+// the health. The refusal is stored as the tombstone of a gateway, because every instance reads that, no list has it,
+// and it expires.
 import { type Lease, type RegistryInstant, remainingMs } from '../../core/api/lease.ts'
 
 /** The name under which the last refusal is stored. No node has it, because the domain is reserved (RFC 2606). */

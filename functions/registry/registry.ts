@@ -122,8 +122,15 @@ export function createRegistry(parts: RegistryContext): Registry | undefined {
   const leaseLog = createLeaseLog({ topology, log: context.log, now, saved })
   const { expiries } = leaseLog
   const failure = createWriteFailure(now)
-  const lost = createLostNodes({ change: changeInStore, known: reports, expiries, isShared, lastRead: () => lastRead })
   const instantOf = (clock: RegistryClock) => ({ clock, now: now(), ttlMs })
+  const lost = createLostNodes({
+    change: changeInStore,
+    known: reports,
+    expiries,
+    isShared,
+    instantOf,
+    lastRead: () => lastRead,
+  })
 
   function recordLease(lease: Lease, clock: RegistryClock, time: number): void {
     const { member, since } = lease
