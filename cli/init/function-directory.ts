@@ -100,7 +100,7 @@ export function packageDirectory(
 /** Says when to turn off the alert that a registry has by default. A Worker has no such alert. */
 export function alertNotes(raw: RawConfig): string[] {
   return topologiesWithDefaultAlert(raw).flatMap((topology) => [
-    `The alert of the topology ${topology} fires after 5 minutes without a connected cluster: ${ALERT_GUIDE}.`,
+    `With Prometheus or on Lambda, the topology ${topology} alerts after 5 minutes without a connected cluster: ${ALERT_GUIDE}.`,
     'If its nodes send no health reports, as with cron.sh or a controller, set alert: false in it.',
   ])
 }

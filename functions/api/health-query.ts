@@ -30,7 +30,7 @@ export function parseHealthQuery(query: Partial<Record<string, string>>, isGroup
     throw problem('bad_query', 'Invalid ?members=. Use the number of members that must be up, such as 3.')
   }
   if (group !== undefined && !isGrouped) {
-    throw problem('bad_query', 'This topology has no groups. Set groupBy: basename in it, or ask for no group.')
+    throw problem('bad_query', 'A group needs groupBy: basename in the topology, which this one lacks.')
   }
   if (group !== undefined && !/^[^@\s]{1,255}$/.test(group)) {
     throw problem('bad_query', "Invalid ?group=. Use the part of the nodes' names before the @, such as shop-42.")
