@@ -117,7 +117,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The cluster of {{ $labels.topology }} is degraded"
-          description: A node is out, or the cluster is split. rollcall status --url URL names the nodes and the cause.
+          description: A node is out, lost or refused, or the cluster is split. rollcall status --url URL names the nodes and the cause.
       - alert: RollcallClusterNotConnected
         # Only topologies whose `alert` is on have this metric. The range bridges a restart of the function.
         expr: min without (instance, pod) (last_over_time(rollcall_function_alert[2m])) == 1
