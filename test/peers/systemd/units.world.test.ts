@@ -184,6 +184,16 @@ describe('under real systemd', { skip: missingGuest() || missingPrograms('erl') 
       assert.deepEqual(await cluster.nodedowns(), expected)
     })
 
+    it('does not take a crash of the app for a leave', async () => {
+      const countLeaves = async () =>
+        (await guest.run('journalctl -u rollcall -o cat')).split('"type":"leaving"').length
+      const before = await countLeaves()
+      await crash('app')
+      await cluster.untilConnected()
+      assert.ok(before > 1)
+      assert.equal(await countLeaves(), before)
+    })
+
     itOperates('sidecar')
 
     it('lets the app exit cleanly, and connects it at its next start', async () => {
