@@ -222,7 +222,7 @@ describe('the table of a registry', () => {
     const former = {
       member: { node: 'old@h', status: 'up', id: '1' },
       ttlMs: 30_000,
-      expiresAt: -60_000,
+      expiresAt: -3_660_000,
       extendedMs: 0,
     }
     const Items = [{ node: { S: 'old@h' }, value: { S: JSON.stringify(former) } }]

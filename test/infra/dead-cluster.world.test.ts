@@ -78,8 +78,10 @@ test('Prometheus alerts when all nodes are killed, but not for a rolling deploy 
 
   await Promise.all(peers.map((peer) => peer.kill()))
   const killedAt = performance.now()
-  await until('the alert', async () => (await everFired()).length > 0, PATIENT)
+  await until('the alert', async () => (await everFired()).includes(`${ALERT} web`), PATIENT)
   t.diagnostic(`the alert fired ${Math.round((performance.now() - killedAt) / 1_000)} s after the kill`)
-  assert.deepEqual(await everFired(), [`${ALERT} web`])
+  // The loss of the nodes may have raised the alert for a degraded cluster too.
+  const others = (await everFired()).filter((alert) => alert !== 'RollcallClusterDegraded web')
+  assert.deepEqual(others, [`${ALERT} web`])
   assert.equal(await strictStatus(), 424)
 })

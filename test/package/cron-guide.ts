@@ -135,6 +135,8 @@ export function itFollowsCronGuide({ directory, root, missing }: Installed): voi
     })
 
     for (const round of [8, 9]) await runRound(round, staying)
+    await assert.rejects(runCheck(), /web: degraded\n {2}Expired without having left: d@127\.0\.0\.1\./)
+    await run(['env', ...variables, 'node_modules/.bin/rollcall', 'acknowledge'], { cwd: directory, bin })
     assert.match(await runCheck(), /^web: connected/)
 
     await stop()

@@ -85,7 +85,7 @@ export const REPORTS: readonly Scenario[] = [
 
       await cluster.kill(1)
       await cluster.start(5)
-      const crash = await untilLogged(/0\.1 expired/, /has recovered: All 4 members.* having left: \S+0\.1\./)
+      const crash = await untilLogged(/0\.1 expired/, /has recovered: All 4 members/)
       assert.deepEqual(warningsIn(crash), [
         `${nodeOf(1)} is out of the cluster: the node is not running (not_registered).`,
       ])
@@ -126,7 +126,7 @@ export const REPORTS: readonly Scenario[] = [
       await until('its name', async () =>
         /Still connected, but without a lease: \S+0\.3\./.test((await health()).message),
       )
-      assert.equal((await health()).status, 'connected')
+      assert.equal((await health()).status, 'degraded')
       await expect.mesh()
       heal()
       await until('its return', async () => (await health()).message === 'All 3 members are connected to each other.')

@@ -43,10 +43,8 @@ async function makeAndRepair(t: TestContext, mistake: Mistake, setup: Setup, fam
   }
   const repaired = await Promise.all(NODES.map((host) => lab.startNode(host, { registers })))
   await untilFullMesh(repaired.map(({ peer }) => peer))
-  // The nodes were killed, so a name that has not returned has expired without a leave.
-  const formerNames = [...new Set(wrongNames)].filter((name) => registers && !rightNames.includes(name))
-  const rest = formerNames.length > 0 ? ` Expired without having left: ${formerNames.join(', ')}\\. ` : '\n'
-  if (!isCentral) await untilSays(lab.health, new RegExp(`All 2 members are connected to each other\\.${rest}`))
+  // The nodes were killed, and each has returned or been replaced.
+  if (!isCentral) await untilSays(lab.health, /All 2 members are connected to each other\.\n/)
   const { status } = isCentral ? central : repaired[0]
   await untilSays(status, setup === 'client' ? /troubles => #{}/ : /exit code 0$/)
 }
