@@ -32,7 +32,7 @@ export function parseHealthQuery(query: Partial<Record<string, string>>, isGroup
   if (group !== undefined && !isGrouped) {
     throw problem('bad_query', 'A group needs groupBy: basename in the topology, which this one lacks.')
   }
-  if (group !== undefined && !/^[^@\s]{1,255}$/.test(group)) {
+  if (group !== undefined && !/^[!-?A-~]{1,255}$/.test(group)) {
     throw problem('bad_query', "Invalid ?group=. Use the part of the nodes' names before the @, such as shop-42.")
   }
   return { isStrict: !/^(false|0)$/i.test(strict), members: Number(members), group }

@@ -139,7 +139,7 @@ export function openapiDocument(): object {
               pattern: '^[0-9]{1,9}$',
             }),
             query('group', 'With groupBy: judges only the members with this basename.', {
-              pattern: '^[^@\\s]{1,255}$',
+              pattern: '^[!-?A-~]{1,255}$',
             }),
           ],
           responses: {

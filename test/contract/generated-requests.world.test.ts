@@ -38,7 +38,9 @@ interface Served {
 function configOf(store: string): object {
   const sha256 = createHash('sha256').update(TOKEN).digest('hex')
   return {
-    topologies: { web: { sources: [{ registry: { store } }, { static: { nodes: ['app@10.0.0.1'] } }] } },
+    topologies: {
+      web: { groupBy: 'basename', sources: [{ registry: { store } }, { static: { nodes: ['app@10.0.0.1'] } }] },
+    },
     auth: [{ name: 'all', sha256, verbs: ['read', 'plan', 'register'] }],
   }
 }
@@ -81,7 +83,7 @@ for (const [host, start] of Object.entries(hosts).filter(([name]) => isFull || n
     )
     const { code, output } = await promise
     assert.equal(code, 0, output)
-    assert.ok(output.includes(`Tested: ${12 - lacks.length}`), output)
+    assert.ok(output.includes(`Tested: ${13 - lacks.length}`), output)
   })
 }
 
