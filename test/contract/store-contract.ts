@@ -171,6 +171,22 @@ export function describeStore(options: StoreContractOptions): void {
       assert.deepEqual(names(await other.look(now + 3)), ['a@h leaving', 'keeper@h up'])
     })
 
+    it('show a failing check at every instance, also that of a worker, until it passes or its node leaves', async () => {
+      const { one, other, now } = await openTwo()
+      const address = { host: '10.0.0.1', port: 3000 }
+      const worker = { node: 'a@h', id: 'a1', workerGroup: 'a', address }
+      const member = { node: 'a@h', id: 'a', address }
+      const listed = async () => (await other.look(now)).members[0]
+      await one.claim({ ...worker, status: 'failing' }, now)
+      assert.deepEqual(await listed(), { ...member, status: 'leaving', failing: true })
+      assert.equal((await other.claim({ ...worker, id: 'a2', status: 'leaving' }, now)).isChanged, false)
+      await other.claim(worker, now)
+      assert.deepEqual(await listed(), { ...member, status: 'up' })
+      await one.claim({ ...worker, status: 'failing' }, now)
+      for (const id of ['a2', 'a1']) await one.release({ node: 'a@h', id }, now)
+      assert.deepEqual(await listed(), { ...member, status: 'leaving' })
+    })
+
     it('of gateways are in no list', async () => {
       const { one, other, now } = await openTwo()
       assert.equal((await one.claim({ node: 'a@h', id: '1', gateway: true }, now)).isChanged, false)
