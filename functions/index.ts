@@ -21,7 +21,7 @@ export {
   type Registered,
   type RegisterOptions,
   type Registration,
-} from '../clients/typescript/client.ts'
+} from '../clients/typescript/index.ts'
 export type { Clock } from '../runtime/clock.ts'
 export { createConsoleLog } from '../runtime/console-log.ts'
 export { description, pageRoutes, readiness } from './routes/host-routes.ts'

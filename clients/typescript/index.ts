@@ -2,7 +2,21 @@
 export { AnyCodeError as RollcallError, type ErrorCode } from '../../core/common/error.ts'
 export type { Member } from '../../core/model/member.ts'
 export type { Clock } from '../../runtime/clock.ts'
-export * from './client.ts'
+export type {
+  Asked,
+  ClientOptions,
+  HealthDocument,
+  HealthReport,
+  Listing,
+  MembersOptions,
+  PlanCall,
+  PlanDocument,
+  Registered,
+  RegisterOptions,
+  Registration,
+  RequestOptions,
+} from './api.ts'
+export { type Client, createClient } from './client.ts'
 export { type Cluster, join } from './join.ts'
 export type { JoinOptions } from './join-options.ts'
 export type { Peer, PeerChange } from './peer-list.ts'

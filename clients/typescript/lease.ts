@@ -9,7 +9,7 @@ import { type Duplicate, DUPLICATE_ADVICE } from '../../core/health/claimants.ts
 import type { Notice } from '../../core/model/notice.ts'
 import type { Member, Observation } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import type { Listing, Registered, Registration } from './client.ts'
+import type { Listing, Registered, Registration } from './api.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { backoffMs } from '../../core/common/backoff.ts'

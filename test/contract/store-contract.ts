@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import type { Observation } from '../../core/model/member.ts'
 import { revisionOf } from '../../core/api/revision.ts'
-import { createClient, type Registration } from '../../clients/typescript/client.ts'
+import { createClient, type Registration } from '../../clients/typescript/index.ts'
 import { itInFullRun } from '../support/suites.ts'
 import { type Instance, MANY_MEMBERS, MAX_MEMBERS, TTL_MS } from './store-instance.ts'
 

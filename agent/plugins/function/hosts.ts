@@ -2,7 +2,7 @@
 // agent makes its own. Without this, anyone who may register could have it dial any host.
 //
 // A working cluster may have nodes outside these hosts. A list that lacks one is partial, and so removes nobody.
-import type { Listing } from '../../../clients/typescript/client.ts'
+import type { Listing } from '../../../clients/typescript/api.ts'
 import { hostOutside } from '../../../core/model/allowlist.ts'
 import { type Member, memberNamed, type Observation } from '../../../core/model/member.ts'
 import { type Notice, noticesOf, remarksOf } from '../../../core/model/notice.ts'

@@ -1,6 +1,6 @@
 // What follows if a registry is the discovery function's only source. Every running node is then expected to have a
 // lease, which helps to decide whether a node without a peer is the first one (state/first-node.ts).
-import type { Listing } from '../../../clients/typescript/client.ts'
+import type { Listing } from '../../../clients/typescript/api.ts'
 import { isRegisteredErlangNode, memberNamed, type Observation, withNotices } from '../../../core/model/member.ts'
 import type { Notice } from '../../../core/model/notice.ts'
 import type { SourceContext } from '../../../sources/source.ts'

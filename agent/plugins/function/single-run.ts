@@ -6,7 +6,7 @@ import type { HealthReport } from '../../../core/health/report.ts'
 import { memberNamed, type Observation } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { describeDuration } from '../../../core/schema/duration.ts'
-import type { Client } from '../../../clients/typescript/client.ts'
+import type { Api } from '../../../clients/typescript/api.ts'
 import type { SourceContext } from '../../../sources/source.ts'
 import { ONCE } from '../../../clients/typescript/lease.ts'
 
@@ -19,7 +19,7 @@ export interface IncarnationContext extends SourceContext {
 }
 
 interface RegisteredNode {
-  readonly client: Client
+  readonly client: Api
   readonly node: NodeName
   readonly signal: AbortSignal
 }

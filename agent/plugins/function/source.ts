@@ -7,13 +7,7 @@ import { factOf } from '../../../core/common/excerpt.ts'
 import { type Member, memberNamed, type Observation, withNotices } from '../../../core/model/member.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { remarksOf, upstreamNotice } from '../../../core/model/notice.ts'
-import {
-  type Asked,
-  type Client,
-  type ClientOptions,
-  createClient,
-  type Listing,
-} from '../../../clients/typescript/client.ts'
+import { type Asked, type Api, type ClientOptions, createApi, type Listing } from '../../../clients/typescript/api.ts'
 import type { Source, SourceContext } from '../../../sources/source.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { jitter, spread } from '../../../core/common/backoff.ts'
@@ -70,7 +64,7 @@ export function createFunctionSource({
   const observe = createReader()
   const applyHosts = createHostsFilter()
   const applyRegistry = createRegistryReader()
-  let client: Client | undefined
+  let client: Api | undefined
   let lease: LeaseKeeper | undefined
   let reporter: Reporter | undefined
   let id: string | undefined
@@ -96,8 +90,8 @@ export function createFunctionSource({
     return { url, topology, token, readToken, ...rest }
   }
 
-  function clientOf(options: FunctionOptions, context: SourceContext): Client {
-    client ??= createClient(clientOptions(options, context))
+  function clientOf(options: FunctionOptions, context: SourceContext): Api {
+    client ??= createApi(clientOptions(options, context))
     return client
   }
 
@@ -177,7 +171,7 @@ export function createFunctionSource({
  * Sends a registration without an id. The function checks the token and the topology first, and then rejects the body, so
  * nothing is registered. Rejects with any other error.
  */
-async function tryRegistration(client: Client, node: NodeName, signal: AbortSignal): Promise<void> {
+async function tryRegistration(client: Api, node: NodeName, signal: AbortSignal): Promise<void> {
   try {
     await client.register({ node, id: '' }, { signal })
   } catch (error) {
@@ -186,7 +180,7 @@ async function tryRegistration(client: Client, node: NodeName, signal: AbortSign
 }
 
 interface FunctionWatch {
-  client: Client
+  client: Api
   lease: LeaseKeeper | undefined
   reporter: Reporter | undefined
   context: SourceContext

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import { describe, it, type TestContext } from 'node:test'
-import { type ClientOptions, createClient } from '../../../clients/typescript/client.ts'
+import { type ClientOptions, createClient } from '../../../clients/typescript/index.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 import { flooding, nowhere, serveLoopback } from '../../support/loopback.ts'
 
