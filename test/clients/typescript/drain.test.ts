@@ -17,15 +17,15 @@ async function drainOf({ clock }, { cluster }) {
   return (endedAt - startedAt) / 1_000
 }
 
-describe('a drain takes a second', () => {
+describe('a drain takes 2 s', () => {
   it('if all are live, and then no peer and no gateway lists the service', async (t) => {
     const world = openLiveServices(t)
     const gateway = await world.start(0, { address: null })
     const [first, second, third] = await world.startAll(1, 2, 3)
-    assert.equal(await drainOf(world, first), 1)
+    assert.equal(await drainOf(world, first), 2)
     assert.deepEqual([gateway.ports(), second.ports(), first.log.lines], [[2, 3], [3], []])
-    assert.equal(await drainOf(world, second), 1)
-    assert.equal(await drainOf(world, third), 1)
+    assert.equal(await drainOf(world, second), 2)
+    assert.equal(await drainOf(world, third), 2)
   })
 
   it('if others drain at the same time, or start meanwhile', async (t) => {
@@ -33,14 +33,14 @@ describe('a drain takes a second', () => {
     const [first, second] = await world.startAll(1, 2, 3)
     void second.cluster.drain()
     void world.clock.sleep(500, t.signal).then(() => world.start(4))
-    assert.equal(await drainOf(world, first), 1)
+    assert.equal(await drainOf(world, first), 2)
   })
 
   it('after an eviction of the Durable Object', async (t) => {
     const world = openLiveServices(t)
     const [first] = await world.startAll(1, 2, 3)
     world.evict()
-    assert.equal(await drainOf(world, first), 1)
+    assert.equal(await drainOf(world, first), 2)
   })
 
   it('if a successor has taken its name, which it leaves alone', async (t) => {
@@ -48,7 +48,7 @@ describe('a drain takes a second', () => {
     const [peer] = await world.startAll(1)
     const old = await world.start(2, { name: 'api' })
     await world.start(3, { name: 'api' })
-    assert.equal(await drainOf(world, old), 1)
+    assert.equal(await drainOf(world, old), 2)
     assert.deepEqual([peer.ports(), peer.removed], [[3], [2]])
     const [{ status, address }] = (await world.client.members()).members
     assert.deepEqual([status, address.port], ['up', 3])
@@ -60,12 +60,14 @@ describe('a drain takes 18 s', () => {
   const situations = {
     'if one peer is not live': { meanwhile: (world) => world.start(9, { live: false }) },
     'if a gateway is not live': { meanwhile: (world) => world.start(0, { live: false, address: null }) },
-    'if a peer has crashed': { meanwhile: (world) => world.client.register({ node: 'dead@h', id: '1' }) },
+    'if a peer has crashed': {
+      meanwhile: (world) => world.client.register({ node: 'dead@h', id: '1', address: addressAt(9) }),
+    },
     'if other instances may share the store': { topology: { sources: [postgres] } },
     'if another source lists a member': {
       topology: { sources: [{ registry: {} }, { static: { nodes: ['a@h'] } }] },
       meanwhile: (world) => {
-        world.other.say(complete('a@h'))
+        world.other.say(complete({ node: 'a@h', status: 'up', address: addressAt(9) }))
         return world.clock.advance(12_000)
       },
     },
@@ -156,6 +158,21 @@ describe('a drain', () => {
     await second.cluster.leave()
     await world.clock.advance(1_000)
     assert.deepEqual(first.ports(), [3, 4])
+  })
+
+  it('goes on for 2 s after the function has learned of it', async (t) => {
+    const world = openLiveServices(t)
+    const first = await world.start(1, { live: false })
+    await world.startAll(2)
+    world.outage = () => Promise.reject(new TypeError('fetch failed'))
+    void world.clock.sleep(500, t.signal).then(() => (world.outage = undefined))
+    assert.equal(await drainOf(world, first), 3)
+  })
+
+  it('outlasts the list of a reader, however short the ttl is', async (t) => {
+    const world = openLiveServices(t, { topology: { interval: '1s', sources: [{ registry: { ttl: '1s' } }] } })
+    await world.start(2, { live: false })
+    assert.equal(await drainOf(world, await world.start(1)), 3)
   })
 
   it('follows the ttl and the interval of the topology', async (t) => {
