@@ -82,7 +82,8 @@ export interface Registration {
   readonly id: string
   /** The requested lease duration, in ms. The registry may grant less. @default what the registry grants */
   readonly ttlMs?: number | undefined
-  readonly status?: Member['status'] | undefined
+  /** With `failing`, the service runs, but is called only while no other is up. @default 'up' */
+  readonly status?: Member['status'] | 'failing' | undefined
   /** Where others dial the node, if its name is not enough. */
   readonly address?: Member['address'] | undefined
   readonly meta?: Readonly<Record<string, string>> | undefined

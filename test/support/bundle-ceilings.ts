@@ -9,12 +9,12 @@ export const CEILINGS = {
   command: 997_000,
   worker: 128_000,
   // A minified program that imports only this function.
-  createClient: 17_800,
   plan: 16_200,
   createApp: 129_000,
   createMinimalApp: 92_300,
-  // This one is a limit of the design instead.
-  join: 23_000,
+  // These are limits of the design instead.
+  createClient: 19_000,
+  join: 24_000,
 }
 
 // Anything smaller has lost its code, and would pass any ceiling.

@@ -39,7 +39,8 @@ describe('the start of a service', () => {
       { name: 'api@10.0.0.1', address: { host: '10.0.0.1', port: 1 }, meta: { zone: 'a' } },
       { name: 'service-2@fd00::1', address: { host: 'fd00::1', port: 2 }, meta: {} },
     ])
-    assert.deepEqual([cluster.error, log.lines], [undefined, []])
+    assert.equal(cluster.error, undefined)
+    assert.match(messagesOf({ log }).join('\n'), /^Members are listed without an address.*$/)
   })
 
   for (const url of [undefined, null, '', ' \n']) {
@@ -78,6 +79,8 @@ describe('the start of a service', () => {
       ['name', { name: 'my api' }],
       ['live', { live: 'false' }],
       ['onChange', { onChange: {} }],
+      ['check', { check: false }],
+      ['address', { address: null, check() {} }],
     ]
     for (const [option, change] of wrong) {
       const message = new RegExp(`^Cannot join: ${option} is (?!.*secret).*\\. Pass `)
@@ -244,14 +247,17 @@ describe('the peers of a service', () => {
   })
 
   const edits = {
-    'is older than they are': (list) => ({ members: [], sources: [{ ...list.sources[0], ageMs: 120_000 }] }),
+    'is older than they are': (list) => ({
+      members: [list.members[0]],
+      sources: [{ ...list.sources[0], ageMs: 120_000 }],
+    }),
     'cannot be read whole': ({ members }) => ({ members: [members[0], { node: 2 }] }),
     'is older than they are, and has the leave notice of an earlier start': ({ members, sources }) => ({
-      members: [{ ...members[1], status: 'leaving', id: 'earlier' }],
+      members: [members[0], { ...members[1], status: 'leaving', id: 'earlier' }],
       sources: [{ ...sources[0], ageMs: 120_000 }],
     }),
     'is partial, and has the leave notice of an earlier start': ({ members, sources }) => ({
-      members: [{ ...members[1], status: 'leaving', id: 'earlier' }],
+      members: [members[0], { ...members[1], status: 'leaving', id: 'earlier' }],
       sources: [{ ...sources[0], outcome: 'partial' }],
     }),
   }
