@@ -17,6 +17,8 @@ export {
   createClient,
   type Listing,
   type MembersOptions,
+  type Peer,
+  type PeerList,
   type PlanDocument,
   type Registered,
   type RegisterOptions,
