@@ -1,18 +1,11 @@
-// The calls of the discovery function's HTTP API, for any runtime with `fetch`. They remember the last member list and
-// revalidate it with its ETag, and support long polling. `join` and the agent's `function` source are built on them.
-import type * as z from 'zod/mini'
+// The calls that read and change the members of a topology, for any runtime with `fetch`. They remember the last list
+// and revalidate it with its ETag, and support long polling. `join` and the agent's `function` source need no others.
 import type { DuplicateNotice } from '../../core/health/claimants.ts'
 import type { HealthReport } from '../../core/health/report.ts'
 import type { Member } from '../../core/model/member.ts'
 import { MAX_WAIT_MS } from '../../core/api/limits.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import {
-  type HealthDocument,
-  healthDocumentSchema,
-  type MembersDocument,
-  planDocumentSchema,
-  registeredDocumentSchema,
-} from '../../core/api/documents.ts'
+import { type MembersDocument, registeredDocumentSchema } from '../../core/api/documents.ts'
 import type { HttpResponse } from '../../runtime/http/request.ts'
 import {
   type Caller,
@@ -25,7 +18,7 @@ import {
 } from './caller.ts'
 import { parseDocument } from './members-document.ts'
 
-export type { HealthDocument, HealthReport, RequestOptions }
+export type { RequestOptions }
 
 /** Which function to call, for which topology, and how. */
 export interface ClientOptions extends CallerOptions {
@@ -112,33 +105,14 @@ export interface Registered {
   readonly duplicate?: DuplicateNotice | undefined
 }
 
-/** The response of `plan`. */
-export type PlanDocument = z.infer<typeof planDocumentSchema>
-
-/** What a node tells the function to get a plan. */
-export interface PlanCall {
-  readonly self: NodeName
-  readonly connected: readonly NodeName[]
-  /** The dials that ended since the last plan. `code` is the error code of a failed one. */
-  readonly ended?: readonly { node: NodeName; ok: boolean; code?: string | undefined }[] | undefined
-  /** The state of the last plan. Without it, the plan disconnects no node. */
-  readonly state?: PlanDocument['state'] | undefined
-  /** The connections of a node that does not register, for the topology's health. */
-  readonly report?: HealthReport | undefined
-}
-
 /** The calls for one topology. */
 export interface Api {
   /** Returns the members. If nothing has changed, the function sends no list, and the client returns the last one with its new age. */
   members(options?: MembersOptions): Promise<Listing>
-  /** Returns the nodes that `self` should connect to and disconnect from. Without the `state` of the last plan, it disconnects no node. */
-  plan(request: PlanCall, options?: RequestOptions): Promise<PlanDocument>
   /** Registers a node, or renews its lease. Rejects with `left` if this id has left before. */
   register(registration: Registration, options?: RegisterOptions): Promise<Registered>
   /** Deregisters a node. Others then see it as `leaving`. Rejects with `replaced` if another start of the node holds the lease. */
   leave(registration: Pick<Registration, 'node' | 'id'>, options?: RequestOptions): Promise<Registered>
-  /** Returns whether the members are connected to each other. */
-  health(options?: RequestOptions): Promise<HealthDocument>
 }
 
 /** The last listing, and its ETag. */
@@ -149,8 +123,7 @@ interface CachedListing {
 
 /** Creates the calls for one topology. */
 export function createApi(options: ClientOptions, call: Caller = createCaller(options)): Api {
-  const base = topologyUrl(options)
-  const membersPath = `${base}/members`
+  const membersPath = `${topologyUrl(options)}/members`
   let known: CachedListing | undefined
 
   function read(response: HttpResponse, heldMs = 0, earlier?: readonly Member[]): Listing {
@@ -188,11 +161,6 @@ export function createApi(options: ClientOptions, call: Caller = createCaller(op
       return listing
     },
 
-    async plan(request, rest = {}) {
-      const response = await call({ method: 'POST', path: `${base}/plan`, body: JSON.stringify(request) }, rest)
-      return parsed(response, planDocumentSchema)
-    },
-
     async register({ node, ...registration }, { members: wanted = false, since: given, ...rest } = {}) {
       const path = `${membersPath}/${encodeURIComponent(node)}`
       const headers = wanted ? { Prefer: 'return=representation' } : {}
@@ -214,10 +182,6 @@ export function createApi(options: ClientOptions, call: Caller = createCaller(op
       const path = `${membersPath}/${encodeURIComponent(node)}`
       const query = `?id=${encodeURIComponent(id)}`
       return parsed(await call({ method: 'DELETE', path, query }, rest), registeredDocumentSchema)
-    },
-
-    async health(rest = {}) {
-      return parsed(await call({ path: `${base}/health`, query: '?strict=false' }, rest), healthDocumentSchema)
     },
   }
 }

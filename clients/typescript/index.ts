@@ -5,18 +5,14 @@ export type { Clock } from '../../runtime/clock.ts'
 export type {
   Asked,
   ClientOptions,
-  HealthDocument,
-  HealthReport,
   Listing,
   MembersOptions,
-  PlanCall,
-  PlanDocument,
   Registered,
   RegisterOptions,
   Registration,
   RequestOptions,
 } from './api.ts'
-export { type Client, createClient } from './client.ts'
+export * from './client.ts'
 export { type Cluster, join } from './join.ts'
 export type { JoinOptions } from './join-options.ts'
 export type { Peer, PeerChange } from './peer-list.ts'
