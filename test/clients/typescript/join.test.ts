@@ -4,23 +4,11 @@ import { join } from '../../../clients/typescript/index.ts'
 import { complete, createMemoryLog, failing } from '../../support/scripted.ts'
 import { buildApp } from '../../../functions/api/app.ts'
 import { authFor } from '../../support/serve-process.ts'
-import { OPTIONS, openServices } from './services.ts'
+import { OPTIONS, openServices, OUTAGES, seeded, STATIC } from './services.ts'
 
 const RENEWAL_MS = 12_000
-const STATIC = { static: { nodes: ['shop@10.0.0.9'] } }
-const OUTAGES = {
-  refuses: () => Promise.reject(new TypeError('fetch failed')),
-  hangs: () => new Promise(() => {}),
-  'sends rubbish': () => new Response('<html>'),
-  'asks for a pause': () => new Response('', { status: 429, headers: { 'Retry-After': '90' } }),
-}
 
 const messagesOf = ({ log }) => log.lines.map(({ message }) => message)
-
-function seeded() {
-  let state = 1
-  return () => (state = (state * 48_271) % 2_147_483_647) / 2_147_483_647
-}
 
 /** Builds a function that accepts only the token `good`, by default with all scopes. */
 function withToken(entry = {}) {

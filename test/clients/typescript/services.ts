@@ -6,6 +6,23 @@ import { createManualClock } from '../../support/manual-clock.ts'
 import { complete, createMemoryLog, createScripted, topologiesOf } from '../../support/scripted.ts'
 
 export const OPTIONS = { url: 'http://function.test', topology: 'web', address: { host: '10.0.0.1', port: 1 } }
+export const STATIC = { static: { nodes: ['shop@10.0.0.9'] } }
+export const OUTAGES = {
+  refuses: () => Promise.reject(new TypeError('fetch failed')),
+  hangs: () => new Promise(() => {}),
+  'sends rubbish': () => new Response('<html>'),
+  'asks for a pause': () => new Response('', { status: 429, headers: { 'Retry-After': '90' } }),
+}
+
+/** A service as a source with `port` lists it. */
+export function listed(port) {
+  return { node: `service-${port}@10.0.0.1`, status: 'up', address: { host: '10.0.0.1', port } }
+}
+
+export function seeded() {
+  let state = 1
+  return () => (state = (state * 48_271) % 2_147_483_647) / 2_147_483_647
+}
 
 /** A service is known by its port. `world.other` scripts the function's `static` source, if it has one. */
 export function openServices(t, { topology = {}, random = () => 1, build = buildApp } = {}) {
@@ -15,7 +32,18 @@ export function openServices(t, { topology = {}, random = () => 1, build = build
   let app
   const fetch = async (url, init) => await app.request(url, init)
   const client = createClient({ ...OPTIONS, fetch, clock })
-  const world = { clock, other, client, fetch, restart, start, startAll, outage: undefined, isStoreUnreadable: false }
+  const world = {
+    clock,
+    other,
+    client,
+    fetch,
+    restart,
+    start,
+    startAll,
+    reader,
+    outage: undefined,
+    isStoreUnreadable: false,
+  }
 
   async function openStore(options) {
     const store = await openMemoryStore(options)
@@ -55,6 +83,36 @@ export function openServices(t, { topology = {}, random = () => 1, build = build
     const started = await Promise.all(ports.map((port) => start(port)))
     await clock.advance(40_000)
     return started
+  }
+
+  /** A caller of `peers()`. `statuses` has an entry for each of its requests. */
+  function reader(options = {}) {
+    const statuses = []
+    async function send(url, init) {
+      const index = statuses.push(undefined) - 1
+      const response = await (world.outage ?? fetch)(url, init)
+      statuses[index] = response.status
+      return response
+    }
+    const own = createClient({ ...OPTIONS, fetch: send, clock, ...options })
+
+    async function read() {
+      const { peers, error } = await own.peers()
+      return [peers.map(({ address }) => address.port), error?.code]
+    }
+
+    /** Reads once a second, and returns the ports and the error after each change. */
+    async function follow(seconds) {
+      const seen = []
+      for (let second = 0; second < seconds; second++) {
+        const text = (await read()).join(' ').trim()
+        if (seen.at(-1) !== text) seen.push(text)
+        await clock.advance(1_000)
+      }
+      return seen
+    }
+
+    return { client: own, statuses, read, follow }
   }
 
   restart()
