@@ -31,6 +31,10 @@ describe('peers()', () => {
     await assert.rejects(world.reader({ token: 'bad' }).client.peers(), { code: 'unauthenticated' })
   })
 
+  it('needs a url', (t) => {
+    assert.throws(() => openServices(t).reader({ url: undefined }), { code: 'config', message: /url is not set/ })
+  })
+
   it('asks once a second however often it is called, and gets no list that has not changed', async (t) => {
     const world = openListed(t, [1, 2])
     const reader = world.reader()
