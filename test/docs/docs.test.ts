@@ -196,6 +196,20 @@ describe('the documents', () => {
     assert.deepEqual(listed, ['app@10.0.0.2 up', 'service-3000@10.0.0.9 leaving'])
   })
 
+  test('the example of a reader calls a peer', async (t) => {
+    const { url, directory, page } = await serveRegistry(t)
+    const file = join(directory, 'reader.mjs')
+    const [lines] = blocks(sectionOf(page, 'Call a service'), 'js')
+    const source = lines.replace('rollcall/client', '../../../clients/typescript/index.ts')
+    await writeFile(file, source.replace("topology: 'users'", "topology: 'web'"))
+    t.mock.property(process, 'env', { ...process.env, ROLLCALL_URL: url })
+    const real = fetch
+    // The peer's address is made up, so only requests to the function are sent.
+    t.mock.method(globalThis, 'fetch', (target, init) => (target.startsWith(url) ? real(target, init) : target))
+    const { fetchUsers } = await import(pathToFileURL(file).href)
+    assert.equal(await fetchUsers(), 'http://10.0.0.2:3000/users')
+  })
+
   test('the lines for Next.js join once however often they are evaluated, and not during the build', async (t) => {
     const { url, client, directory, page } = await serveRegistry(t)
     const file = join(directory, 'peers.mjs')
