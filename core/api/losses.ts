@@ -5,6 +5,7 @@
 // Invariants:
 // - A member replaces at most one lost node, and a name that returns replaces none but itself.
 // - A loss that has ended does not begin again when its successor leaves.
+import { isRunning } from '../model/member.ts'
 import { canBeLost, firstAtOf, type Lease, LOSS_MS, type RegistryInstant, remainingMs, renewedAt } from './lease.ts'
 
 /** The lease of a lost node, and that of the member which has replaced it. */
@@ -38,8 +39,8 @@ export function findLosses(leases: readonly Lease[], at: RegistryInstant): Loss[
       if (lease.replacedBy) return { lease }
       const first = candidates.findLastIndex((each) => firstAtOf(each) < earliestSuccessorAt(lease)) + 1
       for (const each of candidates.splice(first).reverse()) {
-        const isRunning = !each.left && remainingMs(each, at) > 0
-        if (isRunning) running.push(each)
+        const isAlive = !each.left && remainingMs(each, at) > 0
+        if (isAlive) running.push(each)
         else ended.push(each)
       }
       const index = ended.slice(0, MAX_COMPARED).findIndex((each) => hasOutlived(each, lease))
@@ -57,7 +58,7 @@ export function isOpen({ lease, successor }: Loss): boolean {
  * it keeps only what the health shows. A successor is noted only once it leaves, because its own lease is then deleted.
  */
 export function recordOf({ lease, successor }: Loss): Lease | undefined {
-  const isSuccessorLeaving = successor?.member.status === 'leaving'
+  const isSuccessorLeaving = successor !== undefined && !isRunning(successor.member)
   if (lease.lost && !isSuccessorLeaving) return undefined
   const replacedBy = isSuccessorLeaving && { node: successor.member.node, firstAt: firstAtOf(successor) }
   const { meta: _meta, ...member } = lease.member

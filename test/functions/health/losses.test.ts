@@ -76,6 +76,15 @@ async function startCluster(names: string, options = {}) {
 }
 
 describe('a loss', () => {
+  it('does not take a successor whose check fails for one that has left', async () => {
+    const { kill, start, run, verdict, stored } = await startCluster('ab')
+    kill('b')
+    await run(MINUTE)
+    await start('c', { status: 'failing' })
+    assert.doesNotMatch(await verdict(), / b/)
+    assert.equal((await stored()).find(({ lost }) => lost).replacedBy, undefined)
+  })
+
   it('ends when the node returns, which replaces no other', async () => {
     const { kill, start, run, verdict } = await startCluster('abc')
     kill('bc')
