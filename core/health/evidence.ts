@@ -1,6 +1,6 @@
 // What the members and their reports show, before any verdict. gaps.ts decides which missing connections are faults,
 // and faults.ts finds their causes.
-import type { Member } from '../model/member.ts'
+import { isRunning, type Member } from '../model/member.ts'
 import type { NodeName } from '../model/node-name.ts'
 import { findOutside, type OutsideNode } from '../model/outside-hosts.ts'
 import type { Duplicate } from './claimants.ts'
@@ -67,7 +67,8 @@ export function collectEvidence(input: HealthInput): Evidence {
   const names = new Set(up.map(({ node }) => node))
   const current = reportersOf(names, input)
 
-  const duplicates = [...names].filter((node) => duplicateOf?.(node))
+  const running = members.filter(isRunning).map(({ node }) => node)
+  const duplicates = running.filter((node) => duplicateOf?.(node))
   const { lasting = [], recent = [] } = Object.groupBy(duplicates, (node) =>
     duplicateOf?.(node)?.lasting ? 'lasting' : 'recent',
   )

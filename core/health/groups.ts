@@ -1,7 +1,7 @@
 // The health of a topology with `groupBy: basename`. Each group is a cluster of its own and is judged as one, and the
 // topology has the worst status of its groups. merged-groups.ts checks that they are apart.
 import { joinMessages, listNames } from '../common/excerpt.ts'
-import type { Member } from '../model/member.ts'
+import { isRunning, type Member } from '../model/member.ts'
 import { basenameOf, type NodeName } from '../model/node-name.ts'
 import type { HealthInput } from './evidence.ts'
 import { deriveHealth, type Health, MAX_DETAILED_MEMBERS, MEMBER_STATUSES } from './health.ts'
@@ -22,8 +22,8 @@ const OF_SOURCES = new Set<HealthReason['code']>(['incomplete_list', 'source_emp
 /** Derives the health of each group, in time linear in the number of members, apart from sorting the groups. */
 export function deriveGroupedHealth(input: HealthInput): Health {
   const groupOf = (node: NodeName) => (input.isConnectionless?.(node) ? SERVICES : basenameOf(node))
-  const up = input.members.filter(({ status }) => status === 'up')
-  const names = new Set(up.map(({ node }) => groupOf(node)).sort())
+  const running = input.members.filter(isRunning)
+  const names = new Set(running.map(({ node }) => groupOf(node)).sort())
   const [first = SERVICES] = [...names].filter((name) => name !== SERVICES)
   if (first === SERVICES) return deriveHealth(input)
 

@@ -67,8 +67,9 @@ function describeExpired({ node, address, ageMs }: ExpiredNode, isFault: boolean
 }
 
 function searchTextsOf(row: Row): (string | undefined)[] {
-  const { node, address, status, health } = row
-  return [node, address && formatHostPort(address), status, health?.status, health?.report?.version, ...pairsOf(row)]
+  const { node, address, status, failing, health } = row
+  const statuses = failing ? ['failing', 'check fails'] : [status, health?.status]
+  return [node, address && formatHostPort(address), ...statuses, health?.report?.version, ...pairsOf(row)]
 }
 
 function pairsOf({ meta = {} }: Row): string[] {
@@ -76,7 +77,7 @@ function pairsOf({ meta = {} }: Row): string[] {
 }
 
 function describeMember(row: Row): Html {
-  const { node, address, status, since, health } = row
+  const { node, address, status, failing, since, health } = row
   const report = health?.report
   // The health has an address only for a service that keeps no connections, from which no report is due.
   const lacksReport = report === undefined && health?.address === undefined
@@ -89,7 +90,9 @@ function describeMember(row: Row): Html {
     since !== undefined && `listed for ${describeDuration(Date.now() - since)}`,
   ]
   const meta = pairsOf(row).map((pair) => html`<code>${pair}</code> `)
-  return html`<li data-key="${node}"><b class="${KINDS[health?.status ?? 'unknown']}">${node}${status === 'leaving' && ' (leaving)'}</b><span>${facts.filter(Boolean).join(', ')}</span>${describeMissing(health)}${meta.length > 0 && html`<p>${meta}</p>`}</li>`
+  const kind = failing ? 'bad' : KINDS[health?.status ?? 'unknown']
+  const note = failing ? ' (check fails)' : status === 'leaving' && ' (leaving)'
+  return html`<li data-key="${node}"><b class="${kind}">${node}${note}</b><span>${facts.filter(Boolean).join(', ')}</span>${describeMissing(health)}${meta.length > 0 && html`<p>${meta}</p>`}</li>`
 }
 
 /** A connected member misses only the nodes that the verdict names. */
