@@ -26,7 +26,7 @@ export function isDrainConfirmed({ node, address }: Pick<Claim, 'node' | 'addres
   if (snapshot === undefined) return false
   const listed = memberNamed(snapshot.members, node)
   const isSameAddress = listed?.address && address && formatHostPort(listed.address) === formatHostPort(address)
-  // Another worker, or a successor, serves this address.
+  // Another worker, or a successor, serves this address. If its check fails, the callers must learn that first.
   if (listed?.status === 'up' && isSameAddress) return true
 
   const knowsAll = !sharedRegistryOf(cache) && cache.sources.every((source) => source.last()?.outcome === 'complete')

@@ -192,3 +192,57 @@ describe('a socket', () => {
     assert.deepEqual([broken.isClosed, working.messages.length], [true, 2])
   })
 })
+
+describe('a failing check', () => {
+  const address = { host: '10.0.0.2', port: 3000 }
+
+  /** The socket belongs to a service whose check fails. `renew` is for another service. */
+  async function start() {
+    const { connect, clock, put } = openFunction()
+    // The list is complete after one TTL.
+    for (let round = 0; round < 4; round++) {
+      await clock.advance(10_000)
+      await put('a@h', { id: '1', status: 'failing' }, headersOf('all'))
+    }
+    const socket = await connect()
+    const pushed = () => JSON.parse(socket.messages.at(-1).body)
+    const confirm = () => socket.receive(messageOf({ revision: pushed().revision }))
+
+    async function renew(fields) {
+      const response = await put('b@h', { id: '1', address, ...fields }, headersOf('all'))
+      await clock.advance(10)
+      return await response.json()
+    }
+
+    const isDrained = async (fields = {}) => (await renew({ status: 'leaving', draining: true, ...fields })).drained
+    return { renew, pushed, confirm, isDrained }
+  }
+
+  it('is pushed at once, and so is its end', async () => {
+    const { renew, pushed } = await start()
+    await renew({})
+    await renew({ status: 'failing' })
+    assert.deepEqual(pushed().members, [{ node: 'b@h', status: 'leaving', failing: true, id: '1', address }])
+    await renew({})
+    assert.deepEqual(pushed().members, [{ node: 'b@h', status: 'up', id: '1', address }])
+  })
+
+  it('does not spare a drain its confirmation, whether the caller fails or the service that drains', async () => {
+    const { renew, confirm, isDrained } = await start()
+    await renew({ status: 'failing' })
+    await confirm()
+    assert.equal(await isDrained(), false)
+    await confirm()
+    assert.equal(await isDrained(), true)
+  })
+
+  it('of the remaining worker makes a drain wait until the callers know of it', async () => {
+    const { renew, confirm, isDrained } = await start()
+    await renew({ workerGroup: 'b' })
+    await renew({ workerGroup: 'b', id: '2', status: 'failing' })
+    await confirm()
+    assert.equal(await isDrained({ workerGroup: 'b' }), false)
+    await confirm()
+    assert.equal(await isDrained({ workerGroup: 'b' }), true)
+  })
+})
