@@ -38,12 +38,13 @@ function describeHealth({ topology, status, message, reasons, members }: HealthD
     .slice(0, MAX_MEMBERS)
   const width = Math.max(0, ...shown.map(({ node }) => node.length))
   const more = members.length - shown.length
+  const labelOf = (member: MemberHealth) => (member.failing ? 'failing' : member.status).padEnd(9)
   return [
     `${topology}: ${status}`,
     `  ${message}`,
     ...reasons.slice(1, MAX_REASONS).map((reason) => `  ${reason.message}`),
     ...(shown.length > 0 ? ['members'] : []),
-    ...shown.map((member) => `  ${member.status.padEnd(9)}  ${member.node.padEnd(width)}  ${describeReport(member)}`),
+    ...shown.map((member) => `  ${labelOf(member)}  ${member.node.padEnd(width)}  ${describeReport(member)}`),
     ...(more > 0 ? [`  and ${more} more: --json lists them`] : []),
     ...describeDisconnects(members),
   ]

@@ -61,7 +61,8 @@ export function describeOutcome(observation: Observation): string {
   return observation.reason === undefined ? `${head}, ${members}` : `${head}, ${members}: ${observation.reason}`
 }
 
-function describeMember({ node, status, address }: Member): string {
+function describeMember({ node, status, failing, address }: Member): string {
   const at = address === undefined ? '' : `  at ${address.host} port ${address.port}`
+  if (failing) return `  ${node}${at}  failing`
   return `  ${node}${at}${status === 'leaving' ? '  leaving' : ''}`
 }

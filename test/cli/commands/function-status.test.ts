@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { getRequestListener } from '@hono/node-server'
+import { look } from '../../../cli/commands/lookup.ts'
 import { status } from '../../../cli/commands/status.ts'
 import { doctor } from '../../../cli/doctor/doctor.ts'
 import { createClient } from '../../../clients/typescript/client.ts'
@@ -82,6 +83,17 @@ describe('status --url', () => {
     assert.doesNotMatch((await ask(t, url))[1], /cookie|register option/)
     await put('api@h', { id: '1', address: { host: 'fd00::1', port: 3000 }, connectionless: true })
     assert.match((await ask(t, url))[1], / api@h +\[fd00::1\]:3000$/m)
+  })
+
+  it('prints a service whose check fails as failing, and so does look', async (t) => {
+    const { app, put } = setUp()
+    const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false })
+    const { url } = await serveLoopback(t, (request, response) => void listener(request, response))
+    await put('api@h', { id: '1', status: 'failing', address: { host: '127.0.0.1', port: 3000 }, connectionless: true })
+    assert.match((await ask(t, url)).join(), /^1,web: degraded.*\n +failing +api@h/s)
+    const topologies = { web: { sources: [{ function: { url } }] } }
+    const config = join(await directoryWith(t, { 'rollcall.yaml': { topologies } }), 'rollcall.yaml')
+    assert.match((await captureOutput(t, () => look({ config, for: '1s' })))[1], /api@h .* failing$/m)
   })
 
   it('prints the disconnects that no deploy explains first, and still exits with 0', async (t) => {
