@@ -39,7 +39,7 @@ export function openapiDocument(): object {
               description: `Long polling, together with If-None-Match: how long to wait for a change, for example 25s. ${LIMITS.wait}`,
               schema: { type: 'string', pattern: '^\\d+(\\.\\d+)?(ms|s|m|h)$' },
             },
-            query('status', 'Returns only the members with one of these statuses.', {
+            query('status', 'Returns only the members with one of these statuses. A failing service is leaving.', {
               type: 'array',
               items: { type: 'string', enum: ['up', 'leaving'] },
             }),
@@ -80,7 +80,7 @@ export function openapiDocument(): object {
         put: {
           operationId: 'register',
           summary: 'Registers a node or renews its lease. Renew the lease every third of ttlMs.',
-          description: `${LIMITS.registry} ${DRAINING}`,
+          description: `${LIMITS.registry} ${FAILING} ${DRAINING}`,
           parameters: [
             TOPOLOGY,
             NODE,
@@ -300,9 +300,11 @@ const REVISION = {
   schema: { type: 'string' },
 }
 const MEMBER_LINES =
-  'First "outcome complete", "outcome partial" or "outcome failed", then "skipped COUNT" if names with shell syntax were skipped, then "member NODE STATUS [ID]" for each other member.'
+  'First "outcome complete", "outcome partial" or "outcome failed", then "skipped COUNT" if names with shell syntax were skipped, then "member NODE STATUS [ID]" for each other member. A failing service is leaving.'
 const PLAN_LINES =
   '"formed yes" or "formed no"; "source ID OUTCOME [CODE]"; "skipped COUNT": entries that are outside hosts, or whose name the caller cannot use (an Erlang node gets only Erlang node names, any other caller only names without shell syntax); "outside [HOST]": hosts does not allow this host of the caller, so no node dials it and minPeers is at least 1; "wildcard PATTERN": an entry for hosts that would allow that host, if its domain is private or it has no dot; "container": that host is the generated name of a container, so the node needs another name; "connect NODE REASON [HOST:PORT]"; "disconnect NODE REASON"; "leave", which overrides both; "peers [NODE...]": all members that the caller should be connected to, whether or not it is, for use while it gets no plan; "policy MINPEERS RECONNECT": minPeers or "-" if it is unset, then "yes" or "no" for reconnect; "lag MS": how long a deploy can explain that a listed node is away; "delisted NODE...": those of the peers and the caller that the sources do not list, if all are complete; "dropped NODE...": unlisted peers that have gone, unless a dial finds them running; "left NODE...": known members that are listed as leaving or have sent a leave notice; "unregistered": a registry is the only source, and lacks the caller; "leased NODE...": if a registry is the only source and none of the peers is connected, those that are Erlang nodes with a lease; "groups BASENAME...": with groupBy, the other groups, which the caller names in otherGroups of its report while it is visibly connected to them; "revision REVISION": a hash of the responses of the sources and the rules of the topology, to compare with that of a renewal; "rest MS BACKOFF [NODE...]": a caller that redials these nodes at least every BACKOFF ms needs no plan for MS, unless the revision or a connection to a member changes; "recheck MS": request the next plan after that time, or when something changes; finally "state JSON". If the last line has no line break, the response is truncated: ignore it.'
+const FAILING =
+  'A service whose check fails renews with status: failing. It keeps its lease, and is listed with status: leaving and failing: true. Call it only while no other service is up.'
 const DRAINING =
   'A service that is about to stop renews with status: leaving and draining: true. It then takes the lease from no other id, and the response has drained: true once every other process has confirmed that on its WebSocket, or another one serves its address.'
 const SOCKET_MESSAGES =
