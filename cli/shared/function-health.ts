@@ -44,7 +44,13 @@ export async function readHealths(
 
   async function readHealth(name: string): Promise<HealthDocument> {
     const request = { path: `${topologyUrl({ url, topology: name })}/health`, query: `?${query.toString()}` }
-    return parsed(await call(request, {}), healthDocumentSchema)
+    const health = parsed(await call(request, {}), healthDocumentSchema)
+    // A function that ignores the parameter judges all groups, so the old build would pass for the new one.
+    if (health.group !== group) {
+      const fact = `The discovery function at ${url} ignored --group, and judged the whole topology ${name}.`
+      throw new RollcallError('bad_query', `${fact} Upgrade the function to this version of rollcall.`)
+    }
+    return health
   }
 
   return await Promise.all(names.map(readHealth))

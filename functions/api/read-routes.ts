@@ -68,7 +68,7 @@ export function createReadRoutes({ now, compress, registration, health, refreshe
     // `refreshed` starts the queries, so that they outlive the request on a Worker.
     await Promise.all([refreshed(c, cache), isStrict ? untilCurrent(cache, now()) : undefined])
     const verdict = group === undefined ? health.of(cache) : health.ofGroup(cache, group)
-    const document = { topology: cache.topology, ...withExpectedMembers(verdict, members) }
+    const document = { topology: cache.topology, group, ...withExpectedMembers(verdict, members) }
     const status = isStrict && document.status !== 'connected' ? NOT_CONNECTED_STATUS : 200
     return { status, headers: UNCACHED, body: JSON.stringify(document) }
   }

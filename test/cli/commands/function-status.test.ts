@@ -62,6 +62,15 @@ describe('status --url', () => {
     await assert.rejects(status({ config: 'no such file', group: 'app' }), { code: 'usage', message: /--url/ })
   })
 
+  it('fails if the function ignores the group', async (t) => {
+    const health = { topology: 'web', status: 'connected', message: '', reasons: [], mesh: 'full', members: [] }
+    const { url } = await serveLoopback(t, (_request, response) => void response.end(JSON.stringify(health)))
+    const web = `${url}/v1/topologies/web`
+    assert.equal((await ask(t, web))[0], 0)
+    const waiting = status({ config: 'no such file', url: web, group: 'shop-42' })
+    await assert.rejects(waiting, { code: 'bad_query', message: /ignored --group.*Upgrade/ })
+  })
+
   it('exits with 0 only if every topology that it prints is connected', async (t) => {
     const { url, report } = await serve(t)
     const web = `${url}/v1/topologies/web/health`
