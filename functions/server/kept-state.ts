@@ -2,7 +2,7 @@
 // the counters, and every source whose options are unchanged. Requests in flight end in the app that admitted
 // them, so two apps can share these parts for a moment.
 import { isDeepStrictEqual } from 'node:util'
-import type { FunctionConfig, TopologyConfig } from '../../core/config/function-config.ts'
+import { type FunctionConfig, hasRegistry, type TopologyConfig } from '../../core/config/function-config.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { StatefulParts } from '../api/app-options.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
@@ -36,7 +36,7 @@ export function createKeptState(log: Log): KeptState {
   const kept = new Map<string, KeptTopology>()
   const keptOf = (topology: string) => kept.get(topology) as KeptTopology
   const monitor = createHealthMonitor({
-    registryOf: ({ topology, config }) => (hasRegistry(config) ? keptOf(topology).registry : undefined),
+    registryOf: ({ topology, config }) => (hasRegistry(config.sources) ? keptOf(topology).registry : undefined),
     now: Date.now,
     log,
     warns: false,
@@ -62,7 +62,7 @@ export function createKeptState(log: Log): KeptState {
 
     createRegistry(given) {
       const own = keptOf(given.topology)
-      if (!hasRegistry(own.config)) return undefined
+      if (!hasRegistry(own.config.sources)) return undefined
       own.registry ??= createRegistry({ ...given, config: own.config })
       return own.registry
     },
@@ -103,8 +103,4 @@ export function createKeptState(log: Log): KeptState {
     },
     close: () => stopSourcesOutside({}),
   }
-}
-
-function hasRegistry({ sources }: TopologyConfig): boolean {
-  return sources.some(({ kind }) => kind === 'registry')
 }
