@@ -7,6 +7,7 @@ import { MEMBERS, refusal, setUp } from './registry-app.ts'
 
 const SERVICE = { id: '1', connectionless: true, address: { host: '10.0.0.1', port: 3000 } }
 const FAILING = { ...SERVICE, status: 'failing' }
+const GROUPED = { groupBy: 'basename' }
 const ERLANG_NODE = { id: '1', report: { version: '1', connected: 0, expected: 0, missing: [] } }
 
 function start(web = {}) {
@@ -127,13 +128,14 @@ describe('the health', () => {
     assert.equal(await verdict('?members=2'), 'unknown,too_few_members')
   })
 
-  for (const [name, web, others, query] of [
-    ['by default', {}, {}],
-    ['with minPeers: 0', { policy: { minPeers: 0 } }, {}],
-    ['beside an Erlang node', {}, { 'app@h': ERLANG_NODE }],
-    ['beside a group', { groupBy: 'basename' }, { 'app@h': { ...ERLANG_NODE, address: SERVICE.address } }],
-    ['for their basename', { groupBy: 'basename' }, {}, '?group=a'],
-  ]) {
+  const settings = {
+    'by default': {},
+    'with minPeers: 0': { web: { policy: { minPeers: 0 } } },
+    'beside an Erlang node': { others: { 'app@h': ERLANG_NODE } },
+    'beside a group': { web: GROUPED, others: { 'app@h': { ...ERLANG_NODE, address: SERVICE.address } } },
+    'for their basename': { web: GROUPED, query: '?group=a' },
+  }
+  for (const [name, { web, others, query }] of Object.entries(settings)) {
     it(`is degraded while every service fails, ${name}`, async () => {
       const { run, verdict } = start(web)
       await run({ 'a@h': FAILING, ...others })
