@@ -34,7 +34,7 @@ function start(web = {}) {
     return [status, ...reasons.map(({ code }) => code)].join()
   }
 
-  return { app, put, leave, health, history, run, listed, verdict }
+  return { app, clock, put, leave, health, history, run, listed, verdict }
 }
 
 describe('a service whose check fails', () => {
@@ -85,12 +85,15 @@ describe('a service whose check fails', () => {
   })
 
   it('is still a duplicate, and does not pass its failure on when it leaves', async () => {
-    const { put, run, leave, listed, verdict } = start()
-    await put('a@h', SERVICE)
-    await run({ 'a@h': { ...FAILING, id: '2' } })
-    for (const body of [SERVICE, { ...FAILING, id: '2' }, SERVICE, { ...FAILING, id: '2' }]) await put('a@h', body)
+    const { clock, put, leave, listed, verdict } = start()
+    const other = { ...SERVICE, id: '2' }
+    for (const body of [other, FAILING, other, FAILING, other, FAILING]) {
+      clock.pass(5_000)
+      await put('a@h', body)
+    }
+    assert.equal(await listed(), 'failing')
     assert.match(await verdict(), /duplicate_name/)
-    await leave('a@h', '2')
+    await leave('a@h')
     assert.equal(await listed(), 'up')
   })
 
