@@ -81,6 +81,20 @@ describe('peers()', () => {
     assert.deepEqual(await overtaken, [[2], undefined])
   })
 
+  it('ignores the late failure of a request that another has overtaken', async (t) => {
+    const world = openListed(t, [1])
+    const reader = world.reader()
+    await reader.read()
+    await world.clock.advance(1_000)
+    world.outage = OUTAGES.hangs
+    const overtaken = reader.read()
+    await world.clock.advance(1_000)
+    world.outage = undefined
+    await reader.read()
+    await world.clock.advance(1_000)
+    assert.deepEqual(await overtaken, [[1], undefined])
+  })
+
   for (const [fault, outage] of Object.entries(OUTAGES)) {
     it(`returns the last list with an error within 2 s if the function ${fault}, and recovers`, async (t) => {
       const world = openListed(t, [1, 2])

@@ -165,6 +165,13 @@ describe('a list without any service', () => {
     assert.deepEqual([stateOf(gateway), await reader.read()], Array(2).fill([[7], undefined]))
   })
 
+  it('ends with the push of the first service', async (t) => {
+    const world = openLiveServices(t)
+    const gateway = await world.start(0, GATEWAY)
+    await world.start(1)
+    assert.deepEqual(stateOf(gateway), [[1], undefined])
+  })
+
   it('does not keep services that have left', async (t) => {
     const world = openServices(t)
     const gateway = await world.start(0, GATEWAY)
@@ -211,6 +218,19 @@ describe('the error of a service', () => {
     thaw()
     await world.clock.advance(1)
     assert.deepEqual(stateOf(gateway), [[2], undefined])
+  })
+
+  it('is stale after a response from before it was frozen', async (t) => {
+    const world = openServices(t)
+    const clock = faultyClock(world)
+    const gateway = await world.start(0, { ...GATEWAY, clock })
+    world.outage = (url, init) => {
+      clock.offsetMs = 60_000
+      world.outage = OUTAGES.hangs
+      return world.fetch(url, init)
+    }
+    await world.clock.advance(12_000)
+    assert.equal(gateway.cluster.error?.code, 'stale')
   })
 
   it('keeps no dead peer if the clock is set back after a failed request', async (t) => {
