@@ -8,6 +8,7 @@ import { parseJson } from '../../core/common/json.ts'
 import { SCOPE_ADVICE } from '../../core/config/scopes.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { requireClock } from '../../runtime/guards.ts'
+import { http1Fetch } from '../../runtime/http/http1.ts'
 import { type HttpResponse, jsonOf, refusal, send } from '../../runtime/http/request.ts'
 import { withDeadline } from '../../runtime/with-timeout.ts'
 
@@ -27,7 +28,7 @@ export interface CallerOptions {
    * @default 2
    */
   readonly retries?: number | undefined
-  /** @default the global `fetch` */
+  /** @default the global `fetch`, without HTTP/2 */
   readonly fetch?: typeof fetch | undefined
   /** @default systemClock */
   readonly clock?: Clock | undefined
@@ -104,8 +105,7 @@ export function topologyUrl({ url, topology }: { url: string; topology: string }
 export function createCaller(options: CallerOptions): Caller {
   const { readToken, retries = RETRIES, timeoutMs = TIMEOUT_MS } = options
   const clock = requireClock(options.clock)
-  // A browser's fetch fails if it is called as a method of another object.
-  const fetchImpl: typeof fetch = options.fetch ?? ((...given) => fetch(...given))
+  const fetchImpl = options.fetch ?? http1Fetch
   // The token is sent in a second header only after a proxy has replaced the first: many access logs redact
   // only Authorization.
   let isAuthorizationReplaced = false

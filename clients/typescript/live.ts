@@ -5,6 +5,7 @@
 // of the function, the services come back as spread out as their renewals.
 import { LIVE_HEADER, type MessageHead, messageOf, splitMessage } from '../../core/api/live.ts'
 import type { Clock } from '../../runtime/clock.ts'
+import { http1Fetch, http1Options } from '../../runtime/http/http1.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 
 /** The transport of one service, which has one renewal in flight at a time. */
@@ -106,14 +107,14 @@ export function createLiveTransport({ id, onPush, onUnavailable, clock, signal }
 
   return {
     async fetch(target, request = {}) {
-      if (request.method !== 'PUT') return await fetch(target, request)
+      if (request.method !== 'PUT') return await http1Fetch(target, request)
       const url = new URL(target as string | URL)
       const headers = request.headers as RequestHeaders
       const answer = await ask({ query: url.search, headers }, request)
       if (answer !== undefined) return answer
       const isHalfOpen = ticket !== undefined
       close()
-      const send = () => fetch(target, request)
+      const send = () => http1Fetch(target, request)
       // What has cut the socket may have cut the idle HTTP connection too. A second request gets a new one.
       const response = await (isHalfOpen ? Promise.race([send(), send()]) : send())
       if (response.headers.has(LIVE_HEADER)) offer = { url, headers }
@@ -136,7 +137,7 @@ export function createLiveTransport({ id, onPush, onUnavailable, clock, signal }
 /** Undefined if the runtime has no `WebSocket` that takes headers, as in a browser. */
 function tryToOpen(url: string, headers: RequestHeaders): WebSocket | undefined {
   try {
-    return new WebSocket(url, { headers })
+    return new WebSocket(url, { ...http1Options(), headers })
   } catch {
     return undefined
   }

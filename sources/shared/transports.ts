@@ -1,3 +1,4 @@
+import { http1Fetch } from '../../runtime/http/http1.ts'
 import { type ProxyFetch, proxyFor } from '../../runtime/http/proxy.ts'
 import { dnsTransports } from './dns-transports.ts'
 import type { SourceContext } from '../source.ts'
@@ -13,7 +14,7 @@ const pools = new Map<string, typeof fetch>()
 async function fetchAny(...[input, init]: Parameters<typeof fetch>): Promise<Response> {
   // A plugin may need redirects, which only the global `fetch` follows.
   const isPlain = !isNode || init?.redirect !== 'manual' || !PROXIES.some((name) => process.env[name])
-  return isPlain ? await fetch(input, init) : await nodeFetch(input, init)
+  return isPlain ? await http1Fetch(input, init) : await nodeFetch(input, init)
 }
 
 /** What a host with sockets and files gives its sources. Only some configs need these modules, so they are loaded on first use. */
