@@ -245,8 +245,11 @@ export function createLeaseKeeper({
     },
 
     checkHolder({ members, asked }) {
+      if (registeredAt === undefined) return
+      // After the clock was set back, every listing would seem older than the registration.
+      registeredAt = Math.min(registeredAt, clock.now())
       // A listing from before the registration may show an earlier instance of this node.
-      if (registeredAt === undefined || asked.earliest < registeredAt) return
+      if (asked.earliest < registeredAt) return
       const listed = members.find(({ node }) => node === self)
       // An instance that has left stays listed for up to two TTLs.
       const isOther = listed?.status === 'up' && listed.id !== undefined && listed.id !== id()

@@ -41,3 +41,27 @@ it('a replaced agent keeps reporting after a report has failed', async () => {
   const result = await beReplaced(() => Promise.reject(new RollcallError('unreachable', 'No route.')))
   assert.deepEqual(result, [['up', 'replaced', 'replaced'], undefined])
 })
+
+it('a replaced agent claims the lease once it is free, also if the clock was set back', async () => {
+  let now = 1_700_000_000_000
+  const keeper = createLeaseKeeper({
+    client: { register: async () => ({ ttlMs: 30_000 }) },
+    source: 'function',
+    self,
+    address: () => undefined,
+    clock: { ...systemClock, now: () => now },
+    log: createMemoryLog(),
+    id: () => 'own',
+  })
+  const { signal } = new AbortController()
+  await keeper.announce(signal)
+  keeper.checkHolder({ members: [{ node: self, status: 'up', id: 'other' }], asked: { earliest: now } })
+  assert.equal(await keeper.announce(signal), undefined)
+
+  now -= 3_600_000
+  for (let lookups = 0; lookups < 2; lookups++) {
+    keeper.checkHolder({ members: [], asked: { earliest: now - 100 } })
+    now += 5_000
+  }
+  assert.deepEqual(await keeper.announce(signal), { ttlMs: 30_000 })
+})
