@@ -207,7 +207,9 @@ async function listAndWatch(
     const openedAt = now()
     const why = await watchOnce(reflector, watching)
     if (why !== undefined) return why
-    await clock.sleep(jitter(MIN_WATCH_GAP_MS, clock) - (now() - openedAt), signal)
+    // The clock may have been set back.
+    const watchedMs = Math.max(0, now() - openedAt)
+    await clock.sleep(jitter(MIN_WATCH_GAP_MS, clock) - watchedMs, signal)
     signal.throwIfAborted()
   }
 }

@@ -39,6 +39,7 @@ import { certificateFiles, withoutTls } from '../../../support/tls-servers.ts'
 import { settledHeap } from '../../../support/settled-heap.ts'
 import { contextOf, errorOf, partialReasonOf } from '../../../support/observations.ts'
 import { createDirectory } from '../../../support/directory.ts'
+import { soon } from '../../../support/until.ts'
 
 const SELF = 'app@10.0.0.1'
 const INTERVAL_MS = 5_000
@@ -86,6 +87,7 @@ async function setUp(t: TestContext, { server: wanted, options, inCluster = nowh
   const server = await startKubernetesServer({ clock, ...wanted })
   t.after(() => server.close())
   if ((wanted?.resource ?? 'endpointslices') === 'endpointslices') server.put(slice('app-a', [1, 2]))
+  const wall = { offsetMs: 0 }
   const pauses = createPauses(clock)
   const source = createKubernetesSource({ clock: pauses.clock, inCluster })
   const ended = new AbortController()
@@ -95,7 +97,7 @@ async function setUp(t: TestContext, { server: wanted, options, inCluster = nowh
   const context = contextOf('kubernetes', {
     self: SELF,
     signal: ended.signal,
-    now: clock.now,
+    now: () => clock.now() + wall.offsetMs,
     intervalMs: INTERVAL_MS,
     log,
   })
@@ -103,6 +105,7 @@ async function setUp(t: TestContext, { server: wanted, options, inCluster = nowh
   return {
     server,
     clock,
+    wall,
     pass: () => pauses.pass(),
     ended,
     log,
@@ -586,6 +589,17 @@ describe('a watch', limits, () => {
       assert.ok(Math.max(...gaps) <= (isBusy ? 62_000 : 160_000), `${gaps.join()} ms`)
       assert.ok(observed.every(({ outcome }) => outcome === 'complete'))
     }
+  })
+
+  test('watches again after a short pause if the clock was set back during a watch', async (t) => {
+    const { server, wall, pass, waitFor } = await setUpWatch(t)
+    wall.offsetMs -= 3_600_000
+    server.put(slice('app-b', [3]))
+    await waitFor('complete 1 2 3')
+    server.end()
+    await soon('a short pause', pass())
+    await server.requests(3)
+    assert.equal(server.asked[2].verb, 'watch')
   })
 
   test('starts with a new list if the API server has forgotten its position, and the 200 before it is not a response', async (t) => {
