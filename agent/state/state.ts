@@ -41,6 +41,8 @@ export interface AgentState {
   isRoundRequested: boolean
   /** Whether the last round left a deadline in the past, which is a bug. */
   isOverdue: boolean
+  /** The time of the last step. */
+  steppedAt: number
   /** The state of the last plan, or that of an earlier run. The state file stores it. */
   planState: State | undefined
   /** The last result of `plan()`, unchanged, and what it has thrown since. */
@@ -236,6 +238,7 @@ export function createState({ node, topologies }: Pick<Config, 'node' | 'topolog
     round: { phase: 'first' },
     isRoundRequested: false,
     isOverdue: false,
+    steppedAt: -Infinity,
     planState: undefined,
     plan: undefined,
     planError: undefined,

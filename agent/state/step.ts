@@ -8,6 +8,7 @@
 // Most inputs only record a fact and request a *round* (round.ts), which lists the connections, calls `plan()` and applies the result. A round starts
 // only on the timer (jobs.ts), so changes that arrive together share one.
 import { recordBootCall } from './boot-rules.ts'
+import { followClock } from './clock-change.ts'
 import { recordList } from './connections.ts'
 import { endDial, skipBackoff } from './dials.ts'
 import { endDisconnect } from './disconnects.ts'
@@ -31,6 +32,7 @@ export interface StepResult {
 export function step(state: AgentState, input: AgentInput, context: StepContext): StepResult {
   const turn: Turn = { ...context, effects: [] }
   const { round } = state
+  followClock(state, turn)
   handle(state, input, turn)
   deferWarnings(state, turn)
   if (state.round !== round && state.round.phase === 'idle') reviewWarnings(state, turn)

@@ -83,6 +83,31 @@ test('a clock that is set back delays neither a requested round nor the next lis
   assert.equal(await listsIn(60_000), 1)
 })
 
+test('a clock that is set back does not put off the retry of a failed disconnect', async (t) => {
+  let nodes = [SELF, B, C, D]
+  const source = listing(() => nodes)
+  const disconnect = t.mock.fn(() => Promise.reject(new Error('No reply.')))
+  const { clock, mesh, wall } = await start(t, source, { mesh: { disconnect } })
+  nodes = [SELF, C, D]
+  await clock.advance(3 * 60_000)
+  assert.deepEqual([disconnect.mock.callCount() > 0, mesh.links.has(B)], [true, true])
+  wall.offsetMs -= HOUR
+  disconnect.mock.mockImplementation(async () => {})
+  await clock.advance(2 * 60_000)
+  assert.equal(mesh.links.has(B), false)
+})
+
+test('a clock that is set back does not put off the retry of a failed leave', async (t) => {
+  const source = listing(() => [SELF, B])
+  const leave = t.mock.fn(() => Promise.reject(new Error('No reply.')))
+  const { agent, clock, mesh, wall } = await start(t, source, { mesh: { leave } })
+  await Promise.all([assert.rejects(agent.leave()), clock.advance(100)])
+  wall.offsetMs -= HOUR
+  leave.mock.mockImplementation(async () => {})
+  await clock.advance(60_000)
+  assert.deepEqual([...mesh.links], [])
+})
+
 test('a leave that is waiting for its next check ends when the agent stops', async (t) => {
   const source = listing(() => [SELF, B])
   const { agent, clock } = await start(t, source, { mesh: { list: async () => [B] } })
