@@ -313,7 +313,7 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
     /** Whether a node is connected to all others of its group. */
     isInMesh: (node: NodeName) => records.get(node)?.group.mesh().has(node) === true,
     /** Whether any connection has ended within this time. More losses may follow it. */
-    hasLostWithin: (ms: number) => clock.now() - lostAt < ms,
+    hasLostWithin: (ms: number) => Math.abs(clock.now() - lostAt) < ms,
 
     /** Waits for `ms`, or until a link begins to wait. Only one caller at a time may use it. */
     untilNextWait(ms: number): Promise<void> {
@@ -323,9 +323,11 @@ export function createNodeTable({ clock, signal, rules, onChange }: NodeTableOpt
 
     /** Waits until `isDone`, or until nothing has changed for `quietMs`, and at most for `maxMs`. */
     async settle(isDone: () => boolean, quietMs: number, maxMs = Infinity): Promise<void> {
-      const endsAt = clock.now() + maxMs
+      const startedAt = clock.now()
+      // The clock may have been set back.
+      const msSince = (at: number) => Math.abs(clock.now() - at)
       while (!isDone() && !signal.aborted) {
-        const remainingMs = Math.min(changedAt + quietMs, endsAt) - clock.now()
+        const remainingMs = Math.min(quietMs - msSince(changedAt), maxMs - msSince(startedAt))
         if (remainingMs <= 0) return
         changed ??= new AbortController()
         await clock.sleep(remainingMs, changed.signal)

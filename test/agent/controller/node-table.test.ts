@@ -29,3 +29,21 @@ for (const [type, whileOpening] of [
     assert.deepEqual([...table.groupOf(A).mesh()], [A, B])
   })
 }
+
+for (const [limit, quietMs, maxMs] of [
+  ['quiet time', 1_000, Infinity],
+  ['time limit', Infinity, 1_000],
+] as const) {
+  test(`a clock that is set back does not lengthen the ${limit} of a wait for the table to settle`, async () => {
+    const manual = createManualClock()
+    let offsetMs = 0
+    const clock = { ...manual, now: () => manual.now() + offsetMs }
+    const { signal } = new AbortController()
+    const table = createNodeTable({ clock, signal, rules: { isSplit: false, cookies: () => ['one'] }, onChange() {} })
+    let hasSettled = false
+    void table.settle(() => false, quietMs, maxMs).then(() => (hasSettled = true))
+    offsetMs -= 3_600_000
+    await manual.advance(3_000)
+    assert.ok(hasSettled)
+  })
+}
