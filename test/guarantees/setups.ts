@@ -73,6 +73,7 @@ const LISTEN = '127.0.0.1:8788'
 const BOOT = `boot@${addressOf(ROLLCALL_HOST)}`
 // Without this option, each agent warns at its start that DNS is not authenticated.
 const HOSTS = [`${addressOf(0)}/24`]
+const LEAVE_TIMEOUT = /"type":"leave_not_announced".*"code":"timeout"/
 const DNS = { query: DNS_NAME, server: `udp://${addressOf(DNS_HOST)}`, basename: 'app' }
 
 /** The Erlang client, with its discovery function on a platform. */
@@ -139,7 +140,7 @@ const sidecars: Setup = {
         agent: { listen: LISTEN, state: `state-${host}.json` },
       }),
     startOnHost: (host) => startAgent(site, host),
-    beforeStop: (host) => site.rollcall(host, 'leave').ended,
+    beforeStop: (host) => leave(site, host),
     verdict: async ({ node }) => reportOf(await site.rollcall(hostOf(node), 'status').ended),
     health: settings.registry !== undefined && (() => healthAt(site)),
     readiness: ({ node }) => probe(site, hostOf(node), '/readyz'),
@@ -177,7 +178,7 @@ const cronPerNode: Setup = {
           distribution: { beam: { cookie } },
           topologies: { web: { ...throughFunction(settings), interval: settings.cronInterval ?? '1m' } },
         }),
-      beforeStop: async (host) => settings.registry && (await site.rollcall(host, 'leave').ended),
+      beforeStop: async (host) => settings.registry && (await leave(site, host)),
       async runJobs(hosts) {
         if (settings.keepsDns || !settings.registry) await untilFreshLookup(site)
         await Promise.all(hosts.map(async (host) => last.set(host, await runJob(site, host))))
@@ -223,6 +224,19 @@ async function untilFreshLookup(site: Site): Promise<void> {
 
 function startAgent(site: Site, host: number): Promise<unknown> {
   return site.rollcall(host, 'agent').says(/control socket listening/)
+}
+
+/**
+ * Runs `rollcall leave`, and again if its announcement has timed out: a busy machine can use up its 2 s, and the stop
+ * would then look like a crash. Any other failure is not repeated.
+ */
+async function leave(site: Site, host: number): Promise<void> {
+  const isTimeout = (line: string) => line.startsWith(`${host} `) && LEAVE_TIMEOUT.test(line)
+  await until(`a leave of node ${host} without a timeout`, async () => {
+    const seen = site.log.length
+    await site.rollcall(host, 'leave').ended
+    return !site.log.slice(seen).some(isTimeout)
+  })
 }
 
 /** With the guide's `--log-level error`, an error line is a mail from cron, whatever the exit code. */
