@@ -107,8 +107,9 @@ export function runCli(...given: Parameters<typeof startCli>): Promise<Ended> {
 /** Creates a directory with these files for a suite. Call `remove` in `after`: it also ends the processes that a failed test left running. */
 export async function temporaryDirectory(
   files: Record<string, string> = {},
+  parent = tmpdir(),
 ): Promise<{ path: string; remove(): Promise<void> }> {
-  const path = await mkdtemp(join(tmpdir(), 'rollcall-cli-'))
+  const path = await mkdtemp(join(parent, 'rollcall-cli-'))
   for (const [name, text] of Object.entries(files)) await writeFile(join(path, name), text)
   directories.add(path)
   async function remove(): Promise<void> {

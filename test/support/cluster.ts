@@ -35,6 +35,8 @@ export interface ClusterOptions {
   readonly cli?: string
   /** The variables of all commands. */
   readonly env?: Record<string, string>
+  /** Where its directory is created, if not among the temporary files. */
+  readonly parent?: string
 }
 
 export interface NodeOptions extends Partial<Omit<PeerOptions, 'enter' | 'otp'>> {
@@ -57,7 +59,7 @@ export async function openCluster(t: TestContext, options?: ClusterOptions): Pro
 /** Creates the hosts. Neither rollcall nor a node runs yet. */
 export async function createCluster(options: ClusterOptions = {}) {
   const { hosts = 0, family = 4, otp = defaultRelease, cli = CLI, env } = options
-  const directory = await temporaryDirectory()
+  const directory = await temporaryDirectory({}, options.parent)
   const network = hosts > 0 ? createNetwork(hosts, family) : undefined
   const machines = [{ address: '127.0.0.1', enter: [] } as Host, ...(network?.hosts ?? [])]
   const etcFiles = machines.map(() => new Map<string, string>())

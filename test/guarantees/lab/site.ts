@@ -19,13 +19,17 @@ export const hostOf = (name: string) => Number(name.split('.').at(-1))
 // process. Without a session of its own, a frozen child would get SIGHUP when the shell that started the tests exits.
 const AS_GROUP = 'setpriv --pdeathsig KILL unshare --pid --kill-child --mount-proc setsid'.split(' ')
 
+// A registry syncs each write, and serves no request meanwhile. On a disk that other tests keep busy, that can take
+// longer than a request's timeout.
+const IN_MEMORY = '/dev/shm'
+
 // The network and the DNS server of each site clean up when the process exits.
 process.setMaxListeners(100)
 
 export type Site = Awaited<ReturnType<typeof openSite>>
 
 export async function openSite(programs: Programs) {
-  const cluster = await createCluster({ hosts: DNS_HOST, cli: programs.cli })
+  const cluster = await createCluster({ hosts: DNS_HOST, cli: programs.cli, parent: IN_MEMORY })
   const dns = await startNamed({ zones: { [ZONE]: [] }, host: cluster.machine(DNS_HOST), port: 53, logsQueries: true })
   for (const host of [...NODE_HOSTS, ROLLCALL_HOST]) {
     cluster.writeEtc(host, 'resolv.conf', `nameserver ${addressOf(DNS_HOST)}\n`)
