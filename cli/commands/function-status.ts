@@ -1,5 +1,5 @@
 // `rollcall status --url`: prints the health that a discovery function derives from its nodes' reports.
-import type { HealthDocument } from '../../core/api/documents.ts'
+import type { HealthDocument } from '../../core/api/verdict-documents.ts'
 import { formatHostPort } from '../../core/common/host-port.ts'
 import { MEMBER_STATUSES } from '../../core/health/health.ts'
 import { describeDuration } from '../../core/schema/duration.ts'

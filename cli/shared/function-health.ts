@@ -7,7 +7,7 @@ import {
   type HealthDocument,
   healthDocumentSchema,
   topologiesDocumentSchema,
-} from '../../core/api/documents.ts'
+} from '../../core/api/verdict-documents.ts'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import { excerpt } from '../../core/common/excerpt.ts'
 import { visible } from '../../core/model/parse-name.ts'

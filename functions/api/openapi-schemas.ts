@@ -3,15 +3,17 @@ import * as z from 'zod/mini'
 import { nodeNameSchema } from '../../core/model/member-schema.ts'
 import { NODE_NAME } from '../../core/model/node-name.ts'
 import {
-  acknowledgedDocumentSchema,
-  healthDocumentSchema,
   listedMemberSchema,
   membersDocumentSchema,
-  planDocumentSchema,
   problemSchema,
   registeredDocumentSchema,
-  topologiesDocumentSchema,
 } from '../../core/api/documents.ts'
+import {
+  acknowledgedDocumentSchema,
+  healthDocumentSchema,
+  planDocumentSchema,
+  topologiesDocumentSchema,
+} from '../../core/api/verdict-documents.ts'
 import { reportSchema } from '../../core/health/report.ts'
 import { stateSchema } from '../../core/plan/state-schema.ts'
 import { LIMITS } from './openapi-limits.ts'

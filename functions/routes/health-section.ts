@@ -1,5 +1,5 @@
 // The health of a topology on the function's status page: the verdict, and the picture of the mesh.
-import type { HealthDocument } from '../../core/api/documents.ts'
+import type { HealthDocument } from '../../core/api/verdict-documents.ts'
 import { MAX_DETAILED_MEMBERS } from '../../core/health/health.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 import { type Html, html } from '../../runtime/page/html.ts'

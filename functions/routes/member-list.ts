@@ -1,5 +1,6 @@
 // The lists of a topology on the function's status page: its members, each with its last report, and its lost nodes.
-import type { HealthDocument, MembersDocument } from '../../core/api/documents.ts'
+import type { MembersDocument } from '../../core/api/documents.ts'
+import type { HealthDocument } from '../../core/api/verdict-documents.ts'
 import { formatHostPort } from '../../core/common/host-port.ts'
 import { MEMBER_STATUSES } from '../../core/health/health.ts'
 import { describeDuration } from '../../core/schema/duration.ts'

@@ -1,6 +1,6 @@
 // The top of the function's status page: one line for each topology. A section can be several screens long, so without
 // this a fault in a later one would be out of view.
-import type { HealthDocument } from '../../core/api/documents.ts'
+import type { HealthDocument } from '../../core/api/verdict-documents.ts'
 import { describeCount, type Html, html, SYMBOLS } from '../../runtime/page/html.ts'
 import { KINDS } from './health-section.ts'
 

@@ -1,5 +1,6 @@
 // One topology on the function's status page: what the API says about it, and its section.
-import type { HealthDocument, MembersDocument } from '../../core/api/documents.ts'
+import type { MembersDocument } from '../../core/api/documents.ts'
+import type { HealthDocument } from '../../core/api/verdict-documents.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { describeCount, type Html, html } from '../../runtime/page/html.ts'
 import type { RouteCaller } from '../api/app-options.ts'

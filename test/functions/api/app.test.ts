@@ -4,12 +4,8 @@ import { describe, it } from 'node:test'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import * as fc from 'fast-check'
 import { RollcallError } from '../../../core/common/error.ts'
-import {
-  membersDocumentSchema,
-  planDocumentSchema,
-  problemSchema,
-  topologiesDocumentSchema,
-} from '../../../core/api/documents.ts'
+import { membersDocumentSchema, problemSchema } from '../../../core/api/documents.ts'
+import { planDocumentSchema, topologiesDocumentSchema } from '../../../core/api/verdict-documents.ts'
 import type { AppOptions } from '../../../functions/api/app-options.ts'
 import { buildApp, buildReadOnlyApp } from '../../../functions/api/app.ts'
 import { description, readiness } from '../../../functions/routes/host-routes.ts'

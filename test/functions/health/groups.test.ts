@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { healthDocumentSchema } from '../../../core/api/documents.ts'
+import { healthDocumentSchema } from '../../../core/api/verdict-documents.ts'
 import { parseReport } from '../../../core/health/report.ts'
 import { statusPage } from '../../../functions/routes/status-page.ts'
 import { apart, reportOf, WHOLE } from '../../support/reports.ts'
