@@ -19,7 +19,9 @@ type EpmdReply = Buffer | string | string[] | undefined
 /** An epmd on one loopback address that gives the same response to every request. */
 async function startEpmd(t: TestContext, reply: EpmdReply, { host = '127.0.0.1', port = 0 } = {}) {
   const { promise: asked, resolve } = Promise.withResolvers<void>()
+  const ended = Promise.withResolvers<void>()
   const server: Server = createServer((socket) => {
+    socket.once('close', () => ended.resolve())
     socket.on('error', () => undefined)
     socket.once('data', () => {
       resolve()
@@ -31,7 +33,8 @@ async function startEpmd(t: TestContext, reply: EpmdReply, { host = '127.0.0.1',
   await once(server, 'listening')
   const bound = server.address()
   if (bound === null || typeof bound === 'string') throw new Error('expected a TCP port')
-  return { port: bound.port, asked, close: () => new Promise<void>((closed) => void server.close(() => closed())) }
+  const close = () => new Promise<void>((closed) => void server.close(() => closed()))
+  return { port: bound.port, asked, ended: ended.promise, close }
 }
 
 function bytesOf(reply: Buffer | string | string[]): Buffer | string {
@@ -117,9 +120,13 @@ describe('the epmd source', () => {
   })
 
   it('is partial if a host hangs until the timeout, and keeps the rest', async (t) => {
-    const { port } = await startEpmd(t, ['app'])
-    await startEpmd(t, undefined, { host: '127.0.0.2', port })
-    const observation = await look({ port, hosts: ['127.0.0.1', '127.0.0.2'], timeout: '50ms' })
+    const { port, ended } = await startEpmd(t, ['app'])
+    const { asked } = await startEpmd(t, undefined, { host: '127.0.0.2', port })
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const looking = look({ port, hosts: ['127.0.0.1', '127.0.0.2'], timeout: '50ms' })
+    await Promise.all([ended, asked])
+    t.mock.timers.tick(50)
+    const observation = await looking
     assert.equal(observation.outcome, 'partial')
     assert.deepEqual(nodesOf(observation), ['app@127.0.0.1'])
   })
