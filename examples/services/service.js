@@ -1,65 +1,53 @@
-// An HTTP service that calls its peers, and stops without losing a request.
+// What every service does, whatever its kind: it listens, joins its topology, and stops without losing a request.
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { join } from 'rollcall/client'
 
 const { ROLLCALL_URL: url, ROLLCALL_TOKEN: token, ROLLCALL_HOST: host, PORT: port } = process.env
-const ATTEMPTS = 3
-const TIMEOUT_MS = 2_000
-let peers = []
-let turn = 0
 
-/** Calls the peers in turn. One may have just crashed, so it retries at the next: the call must be safe to repeat. */
-async function callPeer(path) {
-  let failure = new Error('This service has no peer.')
-  const first = turn++
-  for (let attempt = 0; attempt < Math.min(ATTEMPTS, peers.length); attempt++) {
-    const { address } = peers[(first + attempt) % peers.length]
-    const hostname = address.host.includes(':') ? `[${address.host}]` : address.host
+/** Starts an HTTP service. `handle` gets the path, and returns the JSON to send, or undefined for a 404. */
+export async function startService({ topology, handle, check }) {
+  async function respond(request, response) {
+    response.setHeader('content-type', 'application/json')
     try {
-      const response = await fetch(`http://${hostname}:${address.port}${path}`, {
-        signal: AbortSignal.timeout(TIMEOUT_MS),
-      })
-      if (response.ok) return await response.text()
-      failure = new Error(`${hostname}:${address.port} returned HTTP ${response.status}.`)
+      const body = await handle(request.url)
+      response.statusCode = body === undefined ? 404 : 200
+      response.end(JSON.stringify(body ?? { error: 'Not found.' }))
     } catch (error) {
-      failure = error
+      console.error(`${port}: ${request.url} failed: ${error.message}`)
+      // A 5xx status makes the caller try the next replica.
+      response.statusCode = 503
+      response.end(JSON.stringify({ error: error.message }))
     }
   }
-  throw failure
-}
 
-async function respond(request, response) {
-  try {
-    response.end(request.url === '/hello' ? `Hello from port ${port}\n` : await callPeer('/hello'))
-  } catch (error) {
-    response.writeHead(502).end(`${error.message}\n`)
+  // Listen first: the others call this service as soon as it has joined.
+  const server = createServer((request, response) => void respond(request, response))
+  await once(server.listen(port, host), 'listening')
+
+  const cluster = await join({
+    url,
+    token,
+    topology,
+    address: { host, port },
+    check,
+    // Live replicas confirm each other's drains, which then take about 2 s instead of 18 s.
+    live: true,
+    onChange: (peers) => console.log(`${port}: peers [${peers.map(({ address }) => address.port).join(' ')}]`),
+  })
+
+  async function stop() {
+    console.log(`${port}: draining`)
+    // Keep serving until the callers have stopped calling.
+    await cluster.drain()
+    // Let the running requests finish. Exit explicitly, because a half-open WebSocket would keep the process alive.
+    server.close(() => process.exit())
   }
+
+  // Docker and Kubernetes send SIGTERM. PM2 and Ctrl-C send SIGINT.
+  process.once('SIGTERM', () => void stop())
+  process.once('SIGINT', () => void stop())
+  console.log(`${port}: ${topology} is ready, with pid ${process.pid}`)
+  // cluster.js waits for this message, as does PM2 with --wait-ready.
+  process.send?.('ready')
 }
-
-// Listen first: the others call this service as soon as it has joined.
-const server = createServer((request, response) => void respond(request, response)).listen(port, host)
-await once(server, 'listening')
-
-const cluster = await join({
-  url,
-  token,
-  topology: 'web',
-  address: { host, port },
-  live: true,
-  onChange(current) {
-    peers = current
-    console.log(`${port}: peers [${peers.map(({ address }) => address.port).join(' ')}]`)
-  },
-})
-
-async function stop() {
-  console.log(`${port}: draining`)
-  // Keep serving until the others have stopped calling.
-  await cluster.drain()
-  // Let the running requests finish. Exit explicitly, because a half-open WebSocket would keep the process alive.
-  server.close(() => process.exit())
-}
-
-// Docker and Kubernetes send SIGTERM. PM2 and Ctrl-C send SIGINT.
-for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => void stop())

@@ -1,4 +1,5 @@
 // Copies each directory of examples/ out of the packed package, installs the tarball into it, and runs it.
+// services-example.world.test.ts has examples/services.
 import assert from 'node:assert/strict'
 import { cp, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -9,10 +10,9 @@ import manifest from '../../package.json' with { type: 'json' }
 import { hosts } from '../lab/runtimes/hosts.ts'
 import tools from '../package.json' with { type: 'json' }
 import { startEpmd } from '../peers/erlang/erlang.ts'
-import { freePort, freePorts } from '../support/free-ports.ts'
+import { freePort } from '../support/free-ports.ts'
 import { missingPrograms } from '../support/programs.ts'
 import { isFull, itInFullRun } from '../support/suites.ts'
-import { until } from '../support/until.ts'
 import { installPackage, run } from './installed.ts'
 import { start } from './terminal.ts'
 
@@ -154,33 +154,6 @@ describe('examples/core-loop', { skip: missing }, () => {
     await list(A, B)
     await Promise.all([dialling[A].hasPeers(A, [B]), dialling[B].hasPeers(B, [A]), dialling[C].hasPeers(C, [])])
     assert.doesNotMatch(dialling[A].output() + dialling[B].output(), /disconnecting [ab]@/)
-  })
-})
-
-describe('examples/services', { skip: missing }, () => {
-  it('loses no call when one service crashes and another drains, and stops at Ctrl-C', async (t) => {
-    const [a, b, c, d] = (await freePorts(4)).sort((first, second) => first - second)
-    const cluster = start(t, ['npm', 'start'], {
-      cwd: await install('services'),
-      env: { PORTS: `${a} ${b} ${c} ${d}` },
-    })
-    const pidOf = (port) => Number(new RegExp(`:${port}/, drain it with kill (\\d+)`).exec(cluster.output())[1])
-    await cluster.hasPeers(a, [b, c, d])
-    await cluster.hasPeers(c, [a, b, d])
-
-    process.kill(pidOf(b), 'SIGKILL')
-    process.kill(pidOf(c), 'SIGTERM')
-    const statuses = new Set()
-    await until('only one peer', async () => {
-      statuses.add((await fetch(`http://127.0.0.1:${a}/`).catch((error) => ({ status: error }))).status)
-      return cluster.output().includes(`${a}: peers [${d}]`)
-    })
-    assert.deepEqual([...statuses], [200])
-    assert.equal(await (await fetch(`http://127.0.0.1:${a}/`)).text(), `Hello from port ${d}\n`)
-
-    await cluster.interrupt()
-    for (const port of [a, c, d]) assert.match(cluster.output(), new RegExp(`^${port}: draining$`, 'm'))
-    assert.doesNotMatch(cluster.output(), /cannot|Error/)
   })
 })
 

@@ -30,12 +30,12 @@ for (const [host, block] of Object.entries({ worker, lambda })) {
     const script = tryServices.replaceAll(/\b300(\d)\b/g, (_, number) => String(ports[number - 1]))
     const env = { ROLLCALL_URL: url, ROLLCALL_TOKEN: /ROLLCALL_TOKEN=(\S+)/.exec(printed)[1] }
     const { says, output, kill } = start(t, ['bash', '-ec', script], { cwd, env })
-    await says(/Hello from port \d+\n/)
+    await says(/"Hello from port \d+"/)
     await kill()
     assert.match(output(), /^web: connected/m)
     assert.match(
       output(),
-      new RegExp(`${ports[2]}: draining[^]*${ports[0]}: peers \\[${ports[1]}\\][^]*port ${ports[1]}\n`),
+      new RegExp(`${ports[2]}: draining[^]*${ports[0]}: peers \\[${ports[1]}\\][^]*port ${ports[0]}"`),
     )
     assert.equal(output().includes('instead of live'), host === 'lambda', output())
     t.diagnostic(`drain: ${/^real\s+(\S+)/m.exec(output())[1]}`)

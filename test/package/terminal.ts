@@ -19,6 +19,7 @@ export function start(t, [program, ...args], { cwd, env = {}, bin = dirname(proc
   t.after(() => signal('SIGKILL'))
   const hint = () => output
   return {
+    pid: Number(child.pid),
     output: hint,
     ended,
     interrupt: () => signal('SIGINT'),

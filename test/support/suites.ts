@@ -88,7 +88,7 @@ export const START_FIRST: readonly string[] = [
   'test/{demo/end-to-end,beam/member}.test.ts',
   'test/clients/erlang/eunit.slow.test.ts',
   'test/lab/sim/{failures,many}.world.test.ts',
-  'test/package/{client-deploy,guides,javascript,live-deploys}.world.test.ts',
+  'test/package/{client-deploy,guides,javascript,live-deploys,services-example}.world.test.ts',
   'test/peers/erlang/cli/{cron,verdicts}.world.test.ts',
   'test/peers/erlang/{boot,client,controller,mesh,mistakes,sidecar}/*.world.test.ts',
   'test/peers/kubernetes/*.world.test.ts',
