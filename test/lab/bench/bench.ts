@@ -16,6 +16,7 @@ import { joinFigures } from './joins.ts'
 import { memberFigures } from './member.ts'
 import { membersFigures } from './members.ts'
 import { meshFigures } from './mesh.ts'
+import { peersFigures } from './peers.ts'
 import { planFigures } from './plan.ts'
 import { recoveryFigures } from './recovery.ts'
 import { registryFigures, writeFigures } from './registry.ts'
@@ -35,6 +36,7 @@ const parts: Record<string, (place: Place) => Promise<readonly (Figure | Skipped
   writes: writeFigures,
   fleet: fleetFigures,
   members: membersFigures,
+  peers: peersFigures,
   mesh: async (place) => [...(await meshFigures(place)), ...(await restFigures(place))],
   'controller-joins': joinFigures,
   'client-joins': clientJoinFigures,
@@ -58,7 +60,7 @@ const USAGE = `usage: npm run bench -- [--json] [--check] [PART ...]
 Measures rollcall against floors that run beside it, and prints each figure with its aim. PART is one or more of
 ${Object.keys(parts).join(', ')}; all by default. --json prints one JSON document.
 client runs the client-* parts, and joins adds controller-joins to them.
-The variable ROUNDS sets the number of rounds in client-joins, client-latency, client-mesh and recovery.
+The variable ROUNDS sets the number of rounds in client-joins, client-latency, client-mesh, peers and recovery.
 SCENARIO limits recovery to the scenarios whose name contains it, and SETUP to such setups.
 CLUSTERS sets how many clusters recovery runs at once, and MEMBERS the size of the cluster in members.
 Ends with 1 when a part failed; an aim that was not met is no failure.

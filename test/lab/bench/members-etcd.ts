@@ -45,6 +45,22 @@ export async function startEtcdMember({ url, host, onPeer }: MemberOptions): Pro
   return { leave, stop: leave }
 }
 
+/** Stores these members. `read` gets and parses them all, with a range request, which is linearizable by default. */
+export async function openEtcdReader(url: string, members: readonly { node: string }[]) {
+  const session = connect(url)
+  const call = (method, request, onResponse?) =>
+    once(openStream(session, method, onResponse).end(frame(request)), 'close')
+  for (const member of members) await call('KV/Put', { 1: PREFIX + member.node, 2: JSON.stringify(member) })
+
+  async function read(): Promise<unknown[]> {
+    let pairs = []
+    await call('KV/Range', ALL_KEYS, (response) => (pairs = valuesOf(response, 2)))
+    return pairs.map((pair) => JSON.parse(String(valuesOf(pair, 5)[0])))
+  }
+
+  return { read, close: () => session.destroy() }
+}
+
 function openStream(session: ClientHttp2Session, method: string, onMessage?: (message: Buffer) => void) {
   const headers = {
     ':method': 'POST',
