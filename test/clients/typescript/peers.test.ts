@@ -41,7 +41,7 @@ describe('peers()', () => {
     for (let step = 0; step < 30; step++) {
       const calls = Promise.all([reader.read(), reader.read(), reader.read()])
       await world.clock.advance(100)
-      assert.deepEqual(await calls, Array(3).fill([[1, 2], undefined]))
+      for (const result of await calls) assert.deepEqual(result, [[1, 2], undefined])
     }
     assert.deepEqual(reader.statuses, [200, 304, 304])
   })
@@ -121,7 +121,7 @@ describe('peers()', () => {
       world.outage = undefined
       await world.clock.advance(2_000)
       const [results] = await Promise.all([Promise.all([reader.read(), reader.read()]), world.clock.advance(100)])
-      assert.deepEqual(results, Array(2).fill([[1], undefined]))
+      for (const result of results) assert.deepEqual(result, [[1], undefined])
     })
   }
 
@@ -139,7 +139,7 @@ describe('peers()', () => {
       [[], {}, { code: 'none_up', message: /in the topology web\. Check/ }],
       [['shop@10.0.0.9'], {}, { code: 'no_address', message: /set port/ }],
       [[listed(1)], { hosts: ['192.168.0.0/16'] }, { code: 'none_up', message: /outside the topology's hosts/ }],
-    ]) {
+    ] as const) {
       const world = openServices(t, { topology: { sources: [STATIC], ...topology } })
       world.other.say(complete(...members))
       await assert.rejects(world.reader().client.peers(), expected)
@@ -180,10 +180,7 @@ describe('peers()', () => {
     assert.deepEqual(await reader.follow(8), ['1,2'])
   })
 
-  for (const [before, outage] of [
-    ['a success', undefined],
-    ['a failure', OUTAGES.refuses],
-  ]) {
+  for (const [before, outage] of Object.entries({ 'a success': undefined, 'a failure': OUTAGES.refuses })) {
     it(`lists no stopped service in the first call after ${before} long ago`, async (t) => {
       const world = openServices(t)
       const [old] = await world.startAll(1, 2)
@@ -218,7 +215,7 @@ describe('peers()', () => {
     await old.cluster.leave()
     offsetMs = -3_600_000
     const [results] = await Promise.all([Promise.all([reader.read(), reader.read()]), world.clock.advance(100)])
-    assert.deepEqual(results, Array(2).fill([[2], undefined]))
+    for (const result of results) assert.deepEqual(result, [[2], undefined])
   })
 })
 

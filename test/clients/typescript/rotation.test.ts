@@ -149,11 +149,11 @@ describe('a list without any service', () => {
     cutOff(true)
     await reader.follow(180)
     assert.deepEqual((await world.client.members()).members, [])
-    assert.deepEqual([stateOf(gateway), await reader.read()], Array(2).fill([all, 'none_up']))
+    for (const state of [stateOf(gateway), await reader.read()]) assert.deepEqual(state, [all, 'none_up'])
     assert.match(messagesOf(gateway).join('\n'), /^No service is up.*$/)
     cutOff(false)
     await reader.follow(25)
-    assert.deepEqual([stateOf(gateway), await reader.read()], Array(2).fill([all, undefined]))
+    for (const state of [stateOf(gateway), await reader.read()]) assert.deepEqual(state, [all, undefined])
   })
 
   it('keeps a crashed fleet only until a new service is listed', async (t) => {
@@ -162,7 +162,7 @@ describe('a list without any service', () => {
     await reader.follow(90)
     await world.start(7)
     await reader.follow(30)
-    assert.deepEqual([stateOf(gateway), await reader.read()], Array(2).fill([[7], undefined]))
+    for (const state of [stateOf(gateway), await reader.read()]) assert.deepEqual(state, [[7], undefined])
   })
 
   it('ends with the push of the first service', async (t) => {
