@@ -35,6 +35,16 @@ export function without(...keys: string[]): JsonSchema {
   return { properties: Object.fromEntries(keys.map((key) => [key, false])) }
 }
 
+/** A port, or a string that matches `other`. */
+export function portOr(other: JsonSchema): JsonSchema {
+  return { anyOf: [{ ...PORT, minimum: 1, maximum: 65_535 }, other] }
+}
+
+/** Forbids `keys` if `port` is set. */
+export function portExcludes(...keys: string[]): JsonSchema {
+  return { dependentSchemas: { port: without(...keys) } }
+}
+
 /** Matches if `key` has the value. With `isDefault`, it also matches if `key` is absent. */
 export function has(key: string, value: string | boolean, isDefault = false): JsonSchema {
   return { properties: { [key]: { const: value } }, ...(!isDefault && { required: [key] }) }

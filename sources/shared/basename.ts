@@ -17,3 +17,11 @@ export function basenameFor(
     `Source ${source} has no \`basename\`. Set it to the part of the node names before the @.`,
   )
 }
+
+/** As {@link basenameFor}, for a source that can list services. Those need none: `asService` names them. */
+export function basenameOrService(
+  { basename, port }: { readonly basename?: string | undefined; readonly port?: unknown },
+  context: Pick<SourceContext, 'self' | 'source'>,
+): string {
+  return port === undefined ? basenameFor(basename, context) : 'service'
+}

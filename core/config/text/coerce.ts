@@ -47,6 +47,8 @@ function coerceTypes(given: unknown, issues: readonly z.core.$ZodIssue[], raw: u
 
 function expectedType(issue: z.core.$ZodIssue): string | undefined {
   if (issue.code === 'invalid_type') return issue.expected
+  // Where a port may also be a template, zod reports only what is wrong with the template.
+  if (issue.code === 'invalid_format' && issue.path.at(-1) === 'port') return 'number'
   // Where a string or a list is allowed, zod reports only what is wrong with the string.
   const acceptsList = issue.code === 'custom' ? issue.params?.['acceptsList'] : issue.message === EXPECTED_SINGLE_VALUE
   return acceptsList ? 'array' : undefined

@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { FAILING } from '../../../core/model/member.ts'
 import { createCloudmapSource } from '../../../sources/aws/cloudmap.ts'
 import { observe } from '../../../sources/source.ts'
 import { flooding, nowhere } from '../../support/loopback.ts'
 import { badBodies, type OpenFixture, sourceContract } from '../../contract/source-contract.ts'
 import { withCredentials } from '../../support/aws-credentials.ts'
 import { type AwsServer, cloudmapError, type Reply, serveAws } from '../../support/aws-server.ts'
+import { serviceAt } from '../../support/listed-services.ts'
 import { contextOf } from '../../support/observations.ts'
 
 const NODES = ['app@10.0.0.1', 'app@10.0.0.2', 'app@fd00::3']
@@ -186,6 +188,17 @@ describe('the cloudmap source', { timeout: 600_000 }, () => {
       server.calls.map(({ operation }) => operation.replace('DiscoverInstances', '') || 'All'),
       ['All', 'Revision', 'All', 'Revision', 'All'],
     )
+  })
+
+  it('with port, sees a change of health at the next lookup, although the revision stays the same', async (t) => {
+    let HealthStatus = 'HEALTHY'
+    const server = await serveAws(t, () => list([{ ...INSTANCES[0], HealthStatus }], 7))
+    const source = createCloudmapSource({ env })
+    const options = { basename: undefined, port: 'listed' }
+    const service = { ...serviceAt('10.0.0.1', 80), meta: {} }
+    assert.deepEqual((await lookWith(source, server, options, 1_000)).members, [service])
+    HealthStatus = 'UNHEALTHY'
+    assert.deepEqual((await lookWith(source, server, options, 2_000)).members, [{ ...service, ...FAILING }])
   })
 
   it('fails if the revision cannot be read, and keeps its list', async (t) => {

@@ -14,6 +14,7 @@ import { observe, type SourceContext } from '../../../sources/source.ts'
 import { flooding, responds } from '../../support/loopback.ts'
 import { badBodies, type OpenFixture, servedFixtures, sourceContract } from '../../contract/source-contract.ts'
 import { freePort } from '../../support/free-ports.ts'
+import { serviceAt } from '../../support/listed-services.ts'
 import { contextOf, errorOf, nodesOf, partialReasonOf } from '../../support/observations.ts'
 
 const AA = 0x0400
@@ -156,6 +157,63 @@ describe('a lookup that finds no node', () => {
     const { exchange: ask } = zone({ 'A web.test': ['10.0.0.1'], 'A b.test': NXDOMAIN })
     const observation = await look({ server, query: ['web.test', 'b.test'], types: ['A'] }, { exchange: ask })
     assert.deepEqual(Object.keys(observation), ['source', 'at', 'outcome', 'members', 'holdsMs', 'most'])
+  })
+})
+
+describe('a lookup with port', () => {
+  const record = (target: string, port: number, ttl = 0): Answer => ({
+    type: 'SRV',
+    name: 'web.test',
+    ttl,
+    data: { target, port },
+  })
+  const lookUp = (options: object, replies: Replies) =>
+    look({ server, basename: undefined, port: 'listed', ...options }, { exchange: zone(replies).exchange })
+  const TARGETS = { 'A a.test': ['10.0.0.1'], 'AAAA b.test': ['fd00::2'] }
+  const SERVICES = { 'SRV web.test': { answers: [record('a.test', 81), record('A.Test', 82), record('b.test.', 81)] } }
+
+  test('lists a service at each address', async () => {
+    const { members } = await lookUp({ port: 80 }, { 'A web.test': ['10.0.0.1', '10.0.0.2'] })
+    assert.deepEqual(members, [serviceAt('10.0.0.1', 80), serviceAt('10.0.0.2', 80)])
+  })
+
+  test('lists each port of an SRV target at its address, whatever the case of its name', async () => {
+    const { outcome, members } = await lookUp({}, { ...SERVICES, ...TARGETS })
+    const expected = [serviceAt('10.0.0.1', 81), serviceAt('fd00::2', 81), serviceAt('10.0.0.1', 82)]
+    assert.deepEqual([outcome, members], ['complete', expected])
+  })
+
+  test('keeps the targets with host: hostname, in one spelling', async () => {
+    const { members } = await lookUp({ host: 'hostname' }, SERVICES)
+    assert.deepEqual(members, [serviceAt('a.test', 81), serviceAt('b.test', 81), serviceAt('a.test', 82)])
+  })
+
+  test('prefers a number to the ports of SRV records', async () => {
+    const { members } = await lookUp({ port: 80, types: ['SRV'] }, { ...SERVICES, ...TARGETS })
+    assert.deepEqual(members, [serviceAt('10.0.0.1', 80), serviceAt('fd00::2', 80)])
+  })
+
+  test('is partial with a target that has no port or no address', async () => {
+    for (const [other, reason] of [
+      [record('b.test', 0), /fd00::2.* no valid port/],
+      [record('c.test', 81), /c\.test has no address/],
+    ]) {
+      const observation = await lookUp({}, { 'SRV web.test': { answers: [record('a.test', 81), other] }, ...TARGETS })
+      assert.match(partialReasonOf(observation), reason)
+      assert.deepEqual(observation.members, [serviceAt('10.0.0.1', 81)])
+    }
+  })
+
+  test('says why it is empty', async () => {
+    const { outcome, code } = await lookUp({}, { 'SRV web.test': NXDOMAIN })
+    assert.deepEqual([outcome, code], ['complete', 'dns_nxdomain'])
+  })
+
+  test('holds for the longest TTL, and may be truncated at eight records', async () => {
+    const answers = Array.from({ length: 8 }, (_, index) => record('a.test', 81 + index, 5))
+    const additionals = [{ ...a('a.test', '10.0.0.1'), ttl: 60 }]
+    const { holdsMs, most } = await lookUp({}, { 'SRV web.test': { answers, additionals } })
+    assert.deepEqual([holdsMs, most], [60_000, 8])
   })
 })
 
