@@ -25,6 +25,8 @@ export interface HealthInput extends ListInput {
   readonly duplicateOf?: ((node: NodeName) => Duplicate | undefined) | undefined
   /** Whether a node has declared that it keeps no connections. */
   readonly isConnectionless?: ((node: NodeName) => boolean) | undefined
+  /** Whether a source lists services, which need not be registered. */
+  readonly listsServices?: boolean | undefined
   /** Whether the topology's mesh is partial. A sidecar has its own setting, which its report has. */
   readonly isPartial: boolean
   /** The topology's `hosts`, if it has any. */
