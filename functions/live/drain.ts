@@ -27,7 +27,8 @@ export function isDrainConfirmed({ node, address }: Pick<Claim, 'node' | 'addres
   const listed = memberNamed(snapshot.members, node)
   const isSameAddress = listed?.address && address && formatHostPort(listed.address) === formatHostPort(address)
   // Another worker, or a successor, serves this address. If its check fails, the callers must learn that first.
-  if (listed?.status === 'up' && isSameAddress) return true
+  // Without an id, the member may be this service itself, as a source lists it.
+  if (listed?.status === 'up' && listed.id !== undefined && isSameAddress) return true
 
   const knowsAll = !sharedRegistryOf(cache) && cache.sources.every((source) => source.last()?.outcome === 'complete')
   if (!knowsAll || changeLog === undefined || sockets === undefined) return false
