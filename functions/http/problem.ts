@@ -39,6 +39,7 @@ export const PROBLEMS = {
   not_found: 404,
   unknown_topology: 404,
   no_registry: 404,
+  lists_services: 404,
   not_listed: 404,
   method_not_allowed: 405,
   left: 409,
