@@ -8,6 +8,7 @@ import type { SocketSeam } from '../../beam/open-socket.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { VERSION } from '../../runtime/version.ts'
 import { ownNode } from '../config/node-name.ts'
+import { requireNodes } from '../config/require-nodes.ts'
 import type { Cookies } from '../controller/cookies.ts'
 import type { ClusterDriver, Driver, NodeDriver } from '../distributions/driver.ts'
 import { fingerprintOf } from '../plugins/fingerprint.ts'
@@ -50,6 +51,7 @@ interface SourcesOptions extends SocketSeam {
 export async function openSources(config: Config, options: SourcesOptions): Promise<ConfiguredSources> {
   const { self, state, snapshot, clock, events, load, driver, planState, cookies, openSocket } = options
   const { canReload, reusable = [] } = options
+  requireNodes(config.topologies)
 
   function reportOn(topology: string): HealthReport | undefined {
     const counts = healthReportOf(topology, { snapshot: snapshot(), state, config: options.currentConfig() })

@@ -6,6 +6,7 @@ import { hasMarkup } from '../../core/model/node-list.ts'
 import { isNodeName, type NodeName } from '../../core/model/node-name.ts'
 import { plan as decide } from '../../core/plan/plan.ts'
 import type { Log } from '../../runtime/log.ts'
+import { requireNodes } from '../../agent/config/require-nodes.ts'
 import { unnamedIn } from '../../agent/state/facts.ts'
 import { configuredGroups } from '../../agent/state/groups.ts'
 import { roleOf } from '../../agent/state/role.ts'
@@ -38,6 +39,7 @@ export async function plan(options: PlanOptions, topology?: string): Promise<num
   const assumed = parseConnected(options.connected)
   const { config, log, digest } = await loadNodeConfig(options)
   const selected = topology === undefined ? Object.entries(config.topologies) : [chooseTopology(config, topology)]
+  requireNodes(Object.fromEntries(selected))
   // A plan for one topology would remove the state of the others from the file.
   if (options.state !== undefined && selected.length < Object.keys(config.topologies).length) {
     const reason = 'The state file covers all topologies, so leave out the topology name.'

@@ -188,6 +188,7 @@ export function openapiDocument(): object {
               'topology_forbidden',
               'node_forbidden',
               'unknown_topology',
+              'lists_services',
               'body_too_large',
               'unsupported_media_type',
             ),

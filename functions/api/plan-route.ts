@@ -1,11 +1,12 @@
 // `POST plan`: takes a node's report, and responds with its plan.
+import { hasListedServices } from '../../core/config/function-config.ts'
 import { withSentAt } from '../../core/health/report.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'
 import type { DisconnectCounters } from '../health/disconnect-counter.ts'
 import type { HealthMonitor } from '../health/monitor.ts'
 import { authorize } from '../http/auth.ts'
 import { PLAIN, planText } from '../http/plain-text.ts'
-import type { Reply } from '../http/problem.ts'
+import { problem, type Reply } from '../http/problem.ts'
 import type { FairQueue } from '../http/rate-limit.ts'
 import { agesOf, type Authorized, NO_WAIT_HEADERS, ok, type RequestContext, UNCACHED } from './context.ts'
 import { type NodePlan, type NodePlanParts, planFor } from './node-plan.ts'
@@ -20,6 +21,7 @@ export interface PlanParts extends RefreshParts, NodePlanParts {
 }
 
 const REPORTED = { status: 204, headers: { 'Preference-Applied': 'return=minimal' }, body: null }
+const LISTS_SERVICES = 'This topology lists services, which a node cannot dial. Use a topology without port.'
 
 /** Creates the handler of the route. */
 export function createPlanRoute(parts: PlanParts): (c: RequestContext, authorized: Authorized) => Promise<Reply> {
@@ -29,6 +31,7 @@ export function createPlanRoute(parts: PlanParts): (c: RequestContext, authorize
     const arrivedAt = now()
     const request = await readPlanRequest(c, (bytes) => enqueue(caller, bytes))
     authorize(caller, { verb: 'plan', node: request.self })
+    if (hasListedServices(cache.config)) throw problem('lists_services', LISTS_SERVICES)
     const refresh = await refreshFor(c, request, cache, parts)
     const report = withSentAt(request.report, arrivedAt)
     health.keep(cache, request.self, report)

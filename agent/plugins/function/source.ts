@@ -2,6 +2,7 @@
 // repeat an earlier lookup. Each observation is therefore dated by when the function queried its sources, not by when the response arrived, and a
 // repeat does not count as new evidence that a node is missing.
 import { type FunctionOptions, functionOptionsSchema } from '../../../core/sources/function.ts'
+import { isListedService } from '../../../core/sources/services.ts'
 import { describeError } from '../../../core/common/error.ts'
 import { factOf } from '../../../core/common/excerpt.ts'
 import { type Member, memberNamed, type Observation, withNotices } from '../../../core/model/member.ts'
@@ -39,6 +40,11 @@ const FAST_POLL_MS = 600_000
 // A source has 2 s to announce a leave, also if the node hangs.
 const LEAVE_INCARNATION_MS = 1_000
 
+const LISTS_SERVICES = {
+  code: 'lists_services',
+  message: "The function's topology lists services, which an agent cannot dial. Use a topology without port.",
+}
+
 /** The `function` source. */
 export interface FunctionSource extends Source<FunctionOptions> {
   /** Sends the node's report, unless the last lookup or renewal has sent the same. A round calls it at its end. */
@@ -72,6 +78,10 @@ export function createFunctionSource({
   let hasWarned = false
 
   function read(listing: Listing, { register }: FunctionOptions, context: SourceContext): Observation {
+    // `rollcall look` dials nobody, so it may show them.
+    if (!context.listenOnly && listing.members.some(isListedService)) {
+      return { source: context.source, at: context.now(), outcome: 'failed', error: LISTS_SERVICES }
+    }
     const observation = applyHosts(observe(listing, context.source), listing, context)
     // A single query, as in `rollcall look`, does not register.
     const isPending = !context.listenOnly && lease?.grantedMs() === undefined
