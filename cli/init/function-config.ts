@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { Document, isMap, isSeq, type Scalar, type YAMLMap } from 'yaml'
 import { fieldsOf } from '../../agent/config/yaml.ts'
 import { PRIVATE_HOSTS } from '../../core/model/allowlist.ts'
+import { listsServices } from '../../core/sources/services.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import { newToken } from '../shared/new-token.ts'
 import type { Step } from '../shared/steps.ts'
@@ -53,6 +54,11 @@ export function withHostsOf(deployed: RawConfig, given: RawConfig): RawConfig {
 /** The name and the options of each topology that has a registry. The config need not be valid. */
 export function topologiesWithRegistry(raw: RawConfig): [string, RawConfig][] {
   return topologiesOf(raw).filter(([, topology]) => sourcesOf(topology).some((source) => 'registry' in source))
+}
+
+/** Whether an entry of `sources` lists services, because it has `port`. */
+export function hasPort(source: RawConfig): boolean {
+  return Object.entries(source).some(([kind, options]) => listsServices(kind, fieldsOf(options)))
 }
 
 /** The topologies whose `alert` is on only by default, by name. */

@@ -1,13 +1,14 @@
 // `init worker`, `init lambda` and `init serve`: picks the config, calls the host's generator, and numbers the steps to
 // a cluster.
+import { RollcallError } from '../../core/common/error.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import type { FunctionHost } from '../shared/function-project.ts'
 import { INSTALLED_COMMAND } from '../shared/own-command.ts'
 import { numberSteps, type Step } from '../shared/steps.ts'
 import { clientSteps } from './client-steps.ts'
-import { hasPrivateHosts, topologiesOf, topologiesWithRegistry } from './function-config.ts'
+import { hasPrivateHosts, isControllerConfig, topologiesOf, topologiesWithRegistry } from './function-config.ts'
 import { findOrigin, type FunctionContext } from './function-origin.ts'
-import { isJavaScriptProject, javascriptSteps, startServicesStep } from './javascript-steps.ts'
+import { findServiceTopology, FOR_ERLANG, isServiceProject, javascriptSteps } from './javascript-steps.ts'
 import { lambdaFiles } from './lambda.ts'
 import { CONFIG, type InitOutput } from './output.ts'
 import { readProject } from './project/project.ts'
@@ -24,12 +25,21 @@ const GENERATORS = { lambda: lambdaFiles, serve: serveFiles, worker: workerFiles
 const PRIVATE_ONLY =
   "The nodes dial only private addresses. If a node's name has a host name or a public address, add a wildcard or your subnet's range under hosts."
 
+const NO_SERVICES =
+  'this is a JavaScript project, so each source of its topology must list addresses. ' +
+  'Use the registry, or set port in a cloudmap, dns, ec2 or http source: docs/reference/sources.md#services.'
+
 /** Generates the directory that deploys to a host. Throws `config` or `usage` if the config cannot work there. */
 export async function generateFunctionFiles(host: FunctionHost, context: FunctionContext): Promise<InitOutput> {
   const { sources, env, flag } = context
   const files = openProject(context.directory)
   const project = await readProject(files, (module) => strategyNamed(module)?.library)
   const { notes: originNotes, ...origin } = await findOrigin({ ...context, host, files, app: project.name })
+  const topology = findServiceTopology(origin.raw, files)
+  // A controller's config is for Erlang nodes wherever it is, such as in a CDK project.
+  if (topology === undefined && isServiceProject(files) && !isControllerConfig(origin.raw)) {
+    throw new RollcallError('usage', `${origin.file}: ${NO_SERVICES} ${FOR_ERLANG}`)
+  }
   const archive = await context.pack()
   const generated = GENERATORS[host]({ ...origin, env, flag, files }, archive)
   const { directory, served, tokens = [], next } = generated
@@ -45,18 +55,17 @@ export async function generateFunctionFiles(host: FunctionHost, context: Functio
   const client = isEnvironment
     ? undefined
     : clientSteps({ host, directory, served, project, release: readRelease(files, project) })
-  const isJavaScript = isJavaScriptProject(files)
-  const tarball = archive.file
-  const app = client && isJavaScript ? javascriptSteps({ directory, tarball, served, files }) : client
   const [where, url] =
     host === 'serve'
       ? [', on a machine that the nodes can reach', 'ROLLCALL_URL (http://<that machine>:8787)']
       : ['', 'ROLLCALL_URL (the deployment prints it)']
+  const services = topology && javascriptSteps({ directory, tarball: archive.file, files, topology, url })
+  const app = client && (services ?? client)
   const steps = numberSteps([
     tokens,
     ...(app?.steps ?? []),
     section(`Deploy the function${where}:`, next),
-    isJavaScript ? startServicesStep(url) : startNodesStep(url),
+    services?.start ?? startNodesStep(url),
     section(`Check the cluster, in ${directory}:`, [`${INSTALLED_COMMAND} status --url "$ROLLCALL_URL"`]),
   ])
   const places = `The config is ${directory}/${CONFIG}. The pages named here are in ${directory}/node_modules/rollcall.`

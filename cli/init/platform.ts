@@ -1,4 +1,5 @@
 // Detects where a project's nodes run, and calls the generator for that platform.
+import { RollcallError } from '../../core/common/error.ts'
 import { isPlaceholder } from '../../core/config/text/placeholders.ts'
 import { type ComposeFile, findComposeFiles } from './project/compose-file.ts'
 import { type FlyApp, readFlyApp } from './project/fly-app.ts'
@@ -14,7 +15,7 @@ import { translate } from './strategies/translate.ts'
 import type { InitOutput, ProjectInitOutput } from './output.ts'
 import { composeFiles } from './compose.ts'
 import { flyFiles } from './fly.ts'
-import { isJavaScriptProject } from './javascript-steps.ts'
+import { FOR_ERLANG, isServiceProject } from './javascript-steps.ts'
 import { kubernetesFiles, usesKubernetes } from './kubernetes.ts'
 import { localFiles } from './local-nodes.ts'
 import { basenameNotes, cookieNotes } from './node-notes.ts'
@@ -62,11 +63,12 @@ const SIGNS: readonly (readonly [name: string, directory: string, file: RegExp])
 const UNKNOWN_LANGUAGE =
   'init found no mix.exs, gleam.toml or rebar.config here, so it does not know the language, or how the nodes start.'
 const FOR_JAVASCRIPT =
-  'These files are for Erlang nodes. For a JavaScript service, delete them and run rollcall init worker or init serve: docs/guides/javascript.md.'
+  'This is a JavaScript project, and its services need a discovery function. Run rollcall init worker, init lambda or init serve: docs/guides/javascript.md.'
 
-/** Generates the files for a project. Without `platform`, it is detected. */
+/** Generates the files for a project. Without `platform`, it is detected. Throws `usage` in a JavaScript project. */
 export async function generateInitFiles(platform: InitPlatform | undefined, given: InitContext): Promise<InitOutput> {
   const files = openProject(given.directory)
+  if (isServiceProject(files)) throw new RollcallError('usage', `${FOR_JAVASCRIPT} ${FOR_ERLANG}`)
   const project = await readProject(files, (module) => strategyNamed(module)?.library)
   const { used, ...first } = await filesForPlatform(platform, { ...given, files, project })
   return {
@@ -76,7 +78,6 @@ export async function generateInitFiles(platform: InitPlatform | undefined, give
       ...clusteringNotes(project.clusterings, used),
       ...skippedNotes(files),
       ...first.notes,
-      ...(isJavaScriptProject(files) ? [FOR_JAVASCRIPT] : []),
     ],
   }
 }

@@ -5,6 +5,7 @@ import { functionSourceSchemas } from '../../core/config/function-config.ts'
 import { placeholder } from '../../core/config/text/placeholders.ts'
 import { knownKeys } from '../../core/schema/errors.ts'
 import { postgresOptionsSchema } from '../../core/sources/postgres.ts'
+import { listsServices } from '../../core/sources/services.ts'
 import { functionSources } from '../config/findings.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import type { FunctionHost } from '../shared/function-project.ts'
@@ -56,9 +57,10 @@ function readSource(text: string, { host, app }: SourceTarget): RawConfig {
   }
   const options = fieldsOf(given)
   const needsBasename = knownKeys(SCHEMAS[host][kind]).includes('basename') && !('node' in options)
-  if (!needsBasename || 'basename' in options) return { [kind]: options }
+  if (!needsBasename || 'basename' in options || listsServices(kind, options)) return { [kind]: options }
   if (app === undefined) {
-    throw flagError(`the ${kind} source needs a basename. For nodes named shop@<host>, pass --app shop.`)
+    const advice = 'For nodes named shop@<host>, pass --app shop. For JavaScript services, set port instead.'
+    throw flagError(`the ${kind} source needs a basename. ${advice}`)
   }
   return { [kind]: { ...options, basename: app } }
 }

@@ -12,6 +12,7 @@ import { ARCHIVE, init as initAgent, PHOENIX } from './projects.ts'
 
 const MIX = { 'mix.exs': 'def project, do: [app: :my_shop]' }
 const DNS = 'dns: { query: nodes.example.com }'
+const SRV = 'dns: { query: _http._tcp.example.com, port: listed }'
 const REGISTRY = { 'rollcall.yaml': await localRegistry() }
 
 async function init(t, project, { host = 'lambda', ...options } = {}) {
@@ -300,21 +301,68 @@ describe('init beside a package.json', () => {
     }
   })
 
-  it('joins the topology with a registry, and says if there is none', async (t) => {
+  it('joins the topology with a registry', async (t) => {
     const topologies = { beam: { sources: [{ static: { nodes: ['a@b'] } }] }, api: { sources: [{ registry: {} }] } }
     assert.match(
       (await init(t, { ...SERVICE, 'rollcall.yaml': JSON.stringify({ topologies }) })).output,
       /topology: 'api'/,
     )
-    assert.match((await init(t, SERVICE, { sources: [DNS], flag: 'shop' })).output, /join needs a registry/)
+  })
+
+  for (const host of ['worker', 'lambda', 'serve']) {
+    it(`writes a source with port as it is, and prints the lines for a caller, for ${host}`, async (t) => {
+      // Without a package.json, the port decides.
+      for (const project of [SERVICE, {}]) {
+        const { sources, output } = await init(t, project, { host, sources: [SRV], flag: 'shop' })
+        assert.deepEqual(sources, [{ dns: { query: '_http._tcp.example.com', port: 'listed' } }])
+        assert.match(linesBelow(output, 'In the program').join('\n'), /topology: 'web'.*await client\.peers\(\)/s)
+        assert.doesNotMatch(output, /await join|drain|ROLLCALL_HOST|mix\.exs|RELEASE_/)
+      }
+    })
+
+    it(`refuses a source that lists no addresses, also beside a registry, for ${host}`, async (t) => {
+      const pack = () => assert.fail('expected no package')
+      for (const sources of [[DNS], [DNS, 'registry'], ['static: { nodes: [a@b] }']]) {
+        const refused = init(t, SERVICE, { host, sources, flag: 'shop', pack })
+        await assert.rejects(refused, { code: 'usage', message: /JavaScript project.*registry, or set port/ })
+      }
+      await assert.rejects(init(t, SERVICE, { host, sources: [DNS], pack }), { code: 'usage', message: /set port/ })
+    })
+  }
+
+  it('prints the lines for a caller and for a service, if a source with port has a registry beside it', async (t) => {
+    const { output } = await init(t, SERVICE, { sources: [SRV, 'registry'] })
+    assert.match(output, /client\.peers\(\).*await join/s)
+  })
+
+  it('takes a directory that only holds the command for one of Erlang nodes', async (t) => {
+    const installed = { 'package.json': '{ "name": "ops", "dependencies": { "rollcall": "file:rollcall.tgz" } }' }
+    assert.match((await init(t, installed, { sources: [DNS], flag: 'shop' })).output, /In mix\.exs/)
+    assert.ok((await initAgent(t, installed, { place: 'kubernetes' })).files['rollcall/rollcall.yaml'])
+    await assert.rejects(initAgent(t, { ...installed, 'server.js': '' }), /JavaScript project/)
+  })
+
+  it('writes a scheduled controller, which is for Erlang nodes', async (t) => {
+    const distribution = { beam: { mode: 'controller', cookie: '${RELEASE_COOKIE}' } }
+    const config = (options) => ({
+      distribution,
+      topologies: { web: { sources: [{ ec2: { tags: {}, ...options } }] } },
+    })
+    assert.match((await init(t, { ...SERVICE, 'rollcall.yaml': config({}) })).output, /scheduled controller/)
+    await assert.rejects(init(t, { ...SERVICE, 'rollcall.yaml': config({ port: 80 }) }), /agent cannot dial/)
   })
 
   it('keeps the steps of a BEAM project', async (t) => {
     assert.match((await init(t, { ...SERVICE, ...MIX })).output, /In mix\.exs/)
   })
 
-  it('points to init worker if no host is given', async (t) => {
-    assert.match((await initAgent(t, SERVICE)).output, /JavaScript service.*init worker/)
+  it('refuses the setups for Erlang nodes, and points to init worker', async (t) => {
+    for (const place of [undefined, 'local', 'compose', 'fly', 'kubernetes']) {
+      await assert.rejects(initAgent(t, SERVICE, { place }), {
+        code: 'usage',
+        message: /JavaScript project.*init worker/,
+      })
+    }
     assert.doesNotMatch((await initAgent(t, { ...SERVICE, ...MIX })).output, /JavaScript/)
   })
 })
