@@ -58,7 +58,7 @@ export const GUARANTEES: readonly string[] = ['test/guarantees/*.world.test.ts']
 
 /** World tests that keep a core busy. Only two run at a time, so that they do not starve the tests with real nodes. */
 export const CPU_BOUND: readonly string[] = [
-  'test/package/{clone,commonjs,deployed,entries,everywhere,examples,first-deploy,front-page,git,last-release,managers,manual-types,old-projects,package,project-story,release}.world.test.ts',
+  'test/package/{clone,commonjs,deployed,entries,everywhere,examples,first-deploy,front-page,git,last-release,listed-services,managers,manual-types,old-projects,package,project-story,release}.world.test.ts',
   'test/infra/aws.world.test.ts',
   'test/clients/erlang/checks.world.test.ts',
   'test/lab/fuzz/fuzz.world.test.ts',
