@@ -136,9 +136,9 @@ describe('peers()', () => {
 
   it('rejects instead of returning an empty list, and names the cause', async (t) => {
     for (const [members, topology, expected] of [
-      [[], {}, { code: 'none_up', message: /in the topology web\. Check/ }],
+      [[], {}, { code: 'none_up', message: /up in the topology web/ }],
       [['shop@10.0.0.9'], {}, { code: 'no_address', message: /set port/ }],
-      [[listed(1)], { hosts: ['192.168.0.0/16'] }, { code: 'none_up', message: /outside the topology's hosts/ }],
+      [[listed(1)], { hosts: ['192.168.0.0/16'] }, { code: 'none_up', message: /within the hosts of the topology/ }],
     ] as const) {
       const world = openServices(t, { topology: { sources: [STATIC], ...topology } })
       world.other.say(complete(...members))
