@@ -3,7 +3,6 @@ import * as z from 'zod/mini'
 import { listedMemberSchema, membersDocumentSchema } from '../../core/api/documents.ts'
 import { excerpt, firstLine } from '../../core/common/excerpt.ts'
 import { type Member, mergeMembers } from '../../core/model/member.ts'
-import { newestIncarnations } from '../../core/sources/newest-incarnation.ts'
 import { notADocument, parsed, type ResponseText } from './caller.ts'
 
 // Each member is parsed alone. If a later version writes one of them in another way, the others can still be read.
@@ -17,7 +16,7 @@ export function parseDocument(response: ResponseText, earlier: readonly Member[]
   const { members: entries, ...document } = parsed(response, documentSchema)
   // `readEntries` would drop `since` and `ends`, and its advice would add 1 kB to the compressed client.
   const results = entries.map((entry) => listedMemberSchema.safeParse(entry))
-  const listed = newestIncarnations(results.flatMap(({ data }) => (data as Member | undefined) ?? []))
+  const listed = results.flatMap(({ data }) => (data as Member | undefined) ?? [])
   const names = new Set(listed.map(({ node }) => node))
   const members = mergeMembers([listed, earlier.filter(({ node }) => !names.has(node))])
   const first = results.findIndex(({ success }) => !success)

@@ -5,8 +5,6 @@ import type { Member } from '../model/member.ts'
  * one in maintenance mode, and the new one. A `leaving` entry applies to all entries with its id, because they are one incarnation.
  */
 export function newestIncarnations(members: readonly Member[]): readonly Member[] {
-  // The usual case. The rest is a third of the time that a client needs to read a long list.
-  if (members.every(({ status }) => status === 'up')) return members
   const left = new Set(members.filter(({ status, id }) => status === 'leaving' && id !== undefined).map(incarnationOf))
   const isLeaving = (member: Member) => member.status === 'leaving' || left.has(incarnationOf(member))
   const running = new Set(members.filter((member) => !isLeaving(member)).map(({ node }) => node))
