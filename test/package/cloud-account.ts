@@ -42,9 +42,15 @@ export function missingHost(host: string): string | false {
   return host === 'lambda' && (missingLambda() || missingPrograms('moto_server'))
 }
 
+// As in `run`, an `npm install` that hangs runs once more. The rest of a script may not be safe to repeat.
+const NPM_WITH_RETRY = `npm() {
+  [ "$1" = install ] || { command npm "$@"; return; }
+  timeout --foreground -s KILL 300 npm "$@" || { [ $? = 137 ] && command npm "$@"; }
+}`
+
 /** Runs a script, and returns what it has printed on both streams. */
 export function shell(script: string, cwd: string, variables: readonly string[] = []): Promise<string> {
-  return run(['env', ...variables, 'sh', '-ec', `exec 2>&1\n${script}`], { cwd, bin })
+  return run(['env', ...variables, 'sh', '-ec', `exec 2>&1\n${NPM_WITH_RETRY}\n${script}`], { cwd, bin })
 }
 
 /** Returns a function that runs printed commands, and returns the deployments that they have made. */
