@@ -184,7 +184,9 @@ describe('examples/services', { skip: missing, concurrency: true }, () => {
     await soon('all processes to end', system.interrupt())
     const log = system.output().slice(logged)
     for (const port of left) assert.match(log, new RegExp(`^${port}: draining$`, 'm'))
-    assert.doesNotMatch(log, /cannot|error/i)
+    // The function may report the crashed replica only now.
+    const lines = log.split('\n').filter((line) => !line.includes(`service-${orders[0]}@`))
+    assert.doesNotMatch(lines.join('\n'), /cannot|error/i)
     assert.equal(existsSync(dirname(database)), false)
   })
 
