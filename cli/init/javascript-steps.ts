@@ -33,7 +33,9 @@ export function isJavaScriptProject(files: ProjectFiles): boolean {
   return files.names('').includes('package.json') && readApplication(files).language === undefined
 }
 
-/** As {@link isJavaScriptProject}, but not for a directory that only holds the command, as in docs/guides/install.md. */
+/**
+ * As {@link isJavaScriptProject}, but not for a directory that only holds the command, as in docs/guides/install.md.
+ */
 export function isServiceProject(files: ProjectFiles): boolean {
   if (!isJavaScriptProject(files)) return false
   return files.names('').some((name) => CODE.test(name)) || dependenciesOf(files).join() !== 'rollcall'

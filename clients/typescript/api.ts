@@ -25,14 +25,18 @@ export interface ClientOptions extends CallerOptions {
   /** The base URL of the function, without `/v1`. */
   readonly url: string
   readonly topology: string
-  /** Whether `members` asks for `since` and `ends`. Their values date from the last change of the list. @default false */
+  /**
+   * Whether `members` asks for `since` and `ends`. Their values date from the last change of the list.
+   * @default false
+   */
   readonly times?: boolean | undefined
 }
 
 /** The options of `members`. */
 export interface MembersOptions extends RequestOptions {
   /**
-   * Long polling: how long the function may wait for a change, in ms, at most 30 s. Hosts without long polling respond at once.
+   * Long polling: how long the function may wait for a change, in ms, at most 30 s. Hosts without long polling respond
+   * at once.
    * @default 0
    */
   readonly waitMs?: number | undefined
@@ -52,7 +56,10 @@ export interface RegisterOptions extends RequestOptions {
   readonly since?: Listing | undefined
 }
 
-/** When the sources behind a response were queried, by the caller's clock. It is a range, because the time on the network is unknown. */
+/**
+ * When the sources behind a response were queried, by the caller's clock. It is a range, because the time on the
+ * network is unknown.
+ */
 export interface Asked {
   readonly earliest: number
   readonly latest: number
@@ -107,11 +114,17 @@ export interface Registered {
 
 /** The calls for one topology. */
 export interface Api {
-  /** Returns the members. If nothing has changed, the function sends no list, and the client returns the last one with its new age. */
+  /**
+   * Returns the members. If nothing has changed, the function sends no list, and the client returns the last one with
+   * its new age.
+   */
   members(options?: MembersOptions): Promise<Listing>
   /** Registers a node, or renews its lease. Rejects with `left` if this id has left before. */
   register(registration: Registration, options?: RegisterOptions): Promise<Registered>
-  /** Deregisters a node. Others then see it as `leaving`. Rejects with `replaced` if another start of the node holds the lease. */
+  /**
+   * Deregisters a node. Others then see it as `leaving`. Rejects with `replaced` if another start of the node holds the
+   * lease.
+   */
   leave(registration: Pick<Registration, 'node' | 'id'>, options?: RequestOptions): Promise<Registered>
 }
 
@@ -191,13 +204,17 @@ function aged(listing: Listing, response: HttpResponse, heldMs: number): Listing
   const elapsedMs = Math.max(0, response.receivedAt - listing.asked.latest)
   const asked = queryTimeRange(response, { ageMs: elapsedMs, heldMs })
   const ageMs = Math.max(0, response.receivedAt - asked.latest)
-  // The response has only the age of the oldest source. No source is older than that, or has aged by more than the elapsed time.
+  // The response has only the age of the oldest source. No source is older than that, or has aged by more than the
+  // elapsed time.
   const sinceMs = Math.max(0, elapsedMs - listing.ageMs)
   const sources = listing.sources.map((source) => ({ ...source, ageMs: Math.min(source.ageMs + sinceMs, ageMs) }))
   return { ...listing, sources, ageMs, asked, waits: supportsLongPolling(response) }
 }
 
-/** Finds when the sources were queried: the local time minus the age of the response. A cache on the way adds its time in `Age`, in whole seconds. */
+/**
+ * Finds when the sources were queried: the local time minus the age of the response. A cache on the way adds its time
+ * in `Age`, in whole seconds.
+ */
 function queryTimeRange(
   { headers, sentAt, receivedAt }: HttpResponse,
   { ageMs: documentAgeMs, heldMs }: { ageMs: number; heldMs: number },

@@ -22,7 +22,9 @@ const FLAGS = {
 // By then, a caller reuses its connection.
 const LOST_REQUEST = 3
 
-/** Starts a discovery function whose connections go silent during one request. It offers WebSockets, and refuses them. */
+/**
+ * Starts a discovery function whose connections go silent during one request. It offers WebSockets, and refuses them.
+ */
 async function serveFunction(t: TestContext) {
   const topologies = { web: { sources: [{ registry: { store: 'memory' } }] } }
   const app = createApp(parseConfig({ topologies, auth: 'none', log: { level: 'silent' } }))
