@@ -125,6 +125,25 @@ describe('peers()', () => {
     })
   }
 
+  it('follows a function that always takes 3 s, with an error and without delaying more calls', async (t) => {
+    const world = openListed(t, [1, 2])
+    const reader = world.reader()
+    await reader.read()
+    await world.clock.advance(1_000)
+    world.outage = (url, init) => world.clock.sleep(3_000, t.signal).then(() => world.fetch(url, init))
+    world.other.say(complete(listed(2), listed(3)))
+    for (let round = 0; round < 2; round++) {
+      assert.equal((await readWithin(world, reader, 2_000))[1], 'timeout')
+      await world.clock.advance(2_000)
+      assert.equal((await readWithin(world, reader, 0))[1], 'timeout')
+      await world.clock.advance(1_000)
+    }
+    assert.deepEqual(await readWithin(world, reader, 2_000), [[2, 3], 'timeout'])
+    world.outage = undefined
+    await world.clock.advance(3_000)
+    assert.deepEqual(await reader.read(), [[2, 3], undefined])
+  })
+
   it('honours a Retry-After', async (t) => {
     const world = openListed(t, [1])
     const reader = world.reader()
