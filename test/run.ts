@@ -11,6 +11,7 @@ import {
   CPU_BOUND,
   FULL_ONLY,
   GUARANTEES,
+  LAST,
   LAST_IN_FULL_RUN,
   OWN_PROCESS,
   PARTS,
@@ -74,7 +75,7 @@ async function runWorldTests(): Promise<boolean> {
   process.env.BUILT_CLI = (await pack()).cli
 
   console.log('Running the tests with real programs...')
-  const last = isFull ? LAST_IN_FULL_RUN : []
+  const last = isFull ? [...LAST, ...LAST_IN_FULL_RUN] : LAST
   const queues = [
     // These wait for real programs most of the time, so two cores can run four.
     { files: testFiles([WORLD_TESTS], [...GUARANTEES, ...CPU_BOUND, ...BACKGROUND, ...last]), concurrency: 4 },

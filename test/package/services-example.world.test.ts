@@ -21,7 +21,8 @@ const OFFLINE = { CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND_METRICS: '
 // Each caller takes its peers in turn, so this many calls in a row reach every replica of users from each of orders.
 const CALLS = 12
 const PATHS = ['/users/1', '/orders/1']
-const LOAD_INTERVAL_MS = 100
+// Each makes one call at a time. On a slow machine, calls at a fixed rate would queue up without limit.
+const CALLERS_PER_PATH = 2
 
 const bin = dirname(process.execPath)
 const { directory, root, tarball, missing, remove } = await installPackage(bin)
@@ -125,7 +126,7 @@ describe('examples/services', { skip: missing, concurrency: true }, () => {
       const port = await freePort()
       const env = { PORT: port, DATABASE: database }
       const { pid, output } = start(t, ['node', '--env-file', envFile, file], { cwd: retryless, env })
-      await until(`a request to ${port}`, () => served.has(port), { hint: output })
+      await until(`a request to ${port}`, () => served.has(port), { hint: () => output() + system.output() })
       process.kill(old.pid, 'SIGTERM')
       await until(`the exit of ${old.pid}`, () => !isRunning(old.pid), { hint: system.output })
       return { port, pid }
@@ -140,16 +141,16 @@ describe('examples/services', { skip: missing, concurrency: true }, () => {
       return replicas.map(({ port }) => port)
     }
 
-    async function callAndRecord(path: string): Promise<void> {
-      for (const port of await system.call(path)) served.add(port)
+    const load = new AbortController()
+    async function keepCalling(path: string): Promise<void> {
+      while (!load.signal.aborted) {
+        for (const port of await system.call(path)) served.add(port)
+      }
     }
 
-    const calls: Promise<void>[] = []
-    const load = setInterval(() => calls.push(...PATHS.map(callAndRecord)), LOAD_INTERVAL_MS)
-    t.after(() => clearInterval(load))
-    const ports = await Promise.all([deployThrice('orders'), deployThrice('users')])
-    clearInterval(load)
-    await Promise.all(calls)
+    const callers = PATHS.flatMap((path) => Array.from({ length: CALLERS_PER_PATH }, () => keepCalling(path)))
+    const ports = await Promise.all([deployThrice('orders'), deployThrice('users')]).finally(() => load.abort())
+    await Promise.all(callers)
     await system.untilRotation(ports.flat())
     system.assertNoneLost()
   })

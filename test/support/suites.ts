@@ -66,7 +66,13 @@ export const CPU_BOUND: readonly string[] = [
   'test/peers/containers/docker.world.test.ts',
 ]
 
-/** In the full run these need a machine to themselves, so they run after all others. */
+/** These need a machine to themselves, so they run after all others. */
+export const LAST: readonly string[] = [
+  // A drain is safe only if the gateway sends its request within half a second of reading its peers.
+  'test/package/services-example.world.test.ts',
+]
+
+/** In the full run, these do too. */
 export const LAST_IN_FULL_RUN: readonly string[] = [
   // moto must list megabytes within the store's timeout.
   'test/contract/dynamodb-store.world.test.ts',
@@ -88,7 +94,7 @@ export const START_FIRST: readonly string[] = [
   'test/{demo/end-to-end,beam/member}.test.ts',
   'test/clients/erlang/eunit.slow.test.ts',
   'test/lab/sim/{failures,many}.world.test.ts',
-  'test/package/{client-deploy,guides,javascript,live-deploys,services-example}.world.test.ts',
+  'test/package/{client-deploy,guides,javascript,live-deploys}.world.test.ts',
   'test/peers/erlang/cli/{cron,verdicts}.world.test.ts',
   'test/peers/erlang/{boot,client,controller,mesh,mistakes,sidecar}/*.world.test.ts',
   'test/peers/kubernetes/*.world.test.ts',
