@@ -29,8 +29,11 @@ export function parseDocument(response: ResponseText, earlier: readonly Member[]
   return { ...document, members, warning }
 }
 
+/** A members document that has only the changes. */
+export type Push = ReturnType<typeof parseDocument>
+
 /** Undefined if a pushed document is invalid. The next renewal gets the same changes, and reports that. */
-export function parsePush(text: string): ReturnType<typeof parseDocument> | undefined {
+export function parsePush(text: string): Push | undefined {
   try {
     return parseDocument({ target: 'the WebSocket', text })
   } catch {
