@@ -74,7 +74,10 @@ function delisted(name: string, start: 'boot' | 'bootPassive'): Scenario {
       await cluster.delist(4)
       await expect.removed(4)
       for (let times = 0; times < 3; times++) await expect.rounds(2)
-      await expect.mesh(talks ? [1, 2, 3, 4] : [1, 2, 3])
+      // A peer that has yet to remove a passive node redials it. `global` can then connect it to a peer that has
+      // already forgotten it, where it stays: see "Nodes that are reconnected" in docs/removal.md.
+      const mayReturn = cluster.isPassive(4) && !isCentral && !talks
+      if (!mayReturn) await expect.mesh(talks ? [1, 2, 3, 4] : [1, 2, 3])
       // Unless an agent runs beside the node, each peer evicts it in its own time, and redials it until then.
       const isUnattended = cluster.isPassive(4) || cluster.deployment.runJobs !== undefined
       const removers =
