@@ -78,7 +78,7 @@ export function canonicalHost(host: string): string {
  * zone (`%eth0`).
  */
 export function parseIpv6(text: string): number[] | undefined {
-  if (text.length > MAX_IPV6_CHARACTERS) return undefined
+  if (text.length > MAX_IPV6_CHARACTERS || !text.includes(':')) return undefined
   const plain = text.replace(/(?<=:)[^:]+$/, (last) => {
     const [a = 0, b = 0, c = 0, d] = parseIpv4(last) ?? []
     return d === undefined ? last : hexOf([a * 256 + b, c * 256 + d])

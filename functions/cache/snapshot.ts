@@ -93,10 +93,14 @@ const UTF8 = new TextEncoder()
 
 /** Creates the snapshot that all callers share until the next response of a source. */
 export function createSnapshot(parts: SnapshotParts): MembersSnapshot {
+  const { sources, digest, outsideDigest = 0n } = parts
+  return snapshotAt(revisionWith(digest + outsideDigest, sources), parts)
+}
+
+function snapshotAt(revision: string, parts: SnapshotParts): MembersSnapshot {
   const { topology, sources, members, digest, outsideDigest = 0n, at, stale } = parts
   // Callers get `hosts` only while they matter. An edit that allows a member must then change the revision.
   const hosts = outsideDigest === 0n ? undefined : parts.hosts
-  const revision = revisionWith(digest + outsideDigest, sources)
   const outcome = outcomeOf(sources)
   // The members are long, so they become text only once, and only if a caller wants them. The ages change, so the head is written at most
   // once per millisecond.
@@ -138,7 +142,7 @@ export function createSnapshot(parts: SnapshotParts): MembersSnapshot {
     at,
     members,
     hosts: parts.hosts,
-    only: (some) => createSnapshot({ ...parts, members: some }),
+    only: (some) => snapshotAt(revision, { ...parts, members: some }),
     render: (time) => renderOnce(time).text,
     body(time) {
       const document = renderOnce(time)

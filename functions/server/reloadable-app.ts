@@ -63,7 +63,7 @@ export function createReloadableApp(first: FunctionConfig, { host, log, sqlite }
     const topologies = chooseStores(config.topologies)
     const polls = new AbortController()
     const sockets: Sockets = createSockets(
-      (request, bindings) => app.fetch(request, bindings),
+      (request, bindings) => app.fetch(request, { shortcuts: SHORTCUTS, ...bindings }),
       systemClock,
       PUSHES_PER_SECOND,
     )
