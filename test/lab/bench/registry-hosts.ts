@@ -64,7 +64,11 @@ async function startServe({ directory, port, source }: HostOptions) {
   return { ...child, usage }
 }
 
-async function startWorker({ directory, port, source }: HostOptions) {
+/** Starts the function on workerd, and does not wait for it. */
+export async function startWorker(
+  { directory, port, source = ROOT }: HostOptions,
+  config = configOf('durable-object'),
+) {
   const entry = join(directory, 'entry.js')
   await writeFile(
     entry,
@@ -73,7 +77,7 @@ async function startWorker({ directory, port, source }: HostOptions) {
     export const RegistryObject = meterObject(host.RegistryObject)
     export default meterWorker(host.createWorker())`,
   )
-  const bindings = [`(name = "ROLLCALL_CONFIG", text = ${JSON.stringify(configOf('durable-object'))})`]
+  const bindings = [`(name = "ROLLCALL_CONFIG", text = ${JSON.stringify(config)})`]
   const worker = { name: 'rollcall', entry, bindings, objectsIn: 'rollcall', port }
   const child = await startWorkerd([worker], { root: ROOT, directory, storage: directory })
   return { ...child, usage: async () => await (await fetch(`http://127.0.0.1:${port}/usage`)).json() }
