@@ -93,7 +93,8 @@ export function parseConfigForSources(written: unknown, { file, env }: FileOrigi
 /** Reads a config file without validating it or replacing `${NAME}`. Throws `config` if it does not exist or has a syntax error. */
 export async function readRawConfig(file: string): Promise<unknown> {
   if (existsSync(file)) return await readYaml(file)
-  throw new RollcallError('config', `Config file not found: ${file}. Run rollcall init, or pass --config <file>.`)
+  const advice = 'Run rollcall init to choose a setup, or pass --config <file>.'
+  throw new RollcallError('config', `Config file not found: ${file}. ${advice}`)
 }
 
 /**

@@ -37,7 +37,7 @@ export function* checkValues(values: ConfigValues): Generator<Finding> {
 }
 
 function describeMisreading(written: string, used: string, path: ConfigPath): string | undefined {
-  if (isPlaceholder(written)) return `rollcall init could not read this value. Replace ${written}`
+  if (isPlaceholder(written)) return `rollcall init left this value for you. Replace ${written}`
   if (URL_OPTIONS.has(path.at(-1)) && !isUserKey(path) && hasWrongPort(used)) {
     return 'the port in this URL is above 65535'
   }

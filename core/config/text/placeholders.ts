@@ -7,7 +7,7 @@ const TEMPLATE = /\{\{[^{}]*\}\}|<%[^%]*%>/
 // Only a whole value counts, so that a secret may still contain any characters.
 const PLACEHOLDER = /^<fill in: [ -;=?-~]+>$/
 
-/** The value that `rollcall init` writes for an option that it could not read. `what` says what belongs there, and may quote the project. */
+/** The value that `rollcall init` writes for an option that it was not given. `what` says what belongs there. */
 export function placeholder(what: string): string {
   return `<fill in: ${what.replaceAll(/[^ -~]|[<>${}]/g, '?')}>`
 }

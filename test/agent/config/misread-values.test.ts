@@ -95,7 +95,7 @@ describe('a value that looks like a template', () => {
   it('is rejected if it is a placeholder of rollcall init', () => {
     assert.throws(
       () => readSource({ kubernetes: { selector: '<fill in: the labels>' } }),
-      /rollcall init could not read/,
+      /rollcall init left this value for you/,
     )
   })
 })
