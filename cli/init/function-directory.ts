@@ -7,9 +7,10 @@ import type { FunctionHost } from '../shared/function-project.ts'
 import type { Step } from '../shared/steps.ts'
 import { type DeploymentKind, type DeploymentName, findExistingName, nameDeployment } from './deployment-name.ts'
 import { topologiesWithDefaultAlert, topologiesWithRegistry } from './function-config.ts'
+import { serviceName } from './javascript-steps.ts'
 import { type InitOutput, withArchive } from './output.ts'
 import type { PackageArchive } from './package-archive.ts'
-import { readApplication } from './project/application.ts'
+import { hasProjectBelow, readApplication } from './project/application.ts'
 import type { ProjectFiles } from './project/project-files.ts'
 import { secretNotes } from './report.ts'
 
@@ -57,7 +58,9 @@ export function nameFunction(
   { files, flag }: Pick<ProjectConfig, 'files' | 'flag'>,
   kind: DeploymentKind,
 ): DeploymentName {
-  const origin = { flag, existing: findExistingName(files, kind), app: readApplication(files).name }
+  const app = readApplication(files).name ?? serviceName(files)
+  // With a project only in a subdirectory, `init` was probably meant to run there.
+  const origin = { flag, existing: findExistingName(files, kind), app, isRequired: hasProjectBelow(files) }
   return nameDeployment(origin, kind === 'scheduled' ? '-controller' : '')
 }
 

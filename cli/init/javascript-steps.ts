@@ -1,5 +1,7 @@
 // The steps from a deployed discovery function to JavaScript services that find each other.
+import { fieldsOf } from '../../core/common/json.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
+import { parseJsonc } from '../shared/function-project.ts'
 import { shellWord } from '../shared/shell-word.ts'
 import type { Step } from '../shared/steps.ts'
 import { hasPort, sourcesOf, topologiesOf } from './function-config.ts'
@@ -38,16 +40,19 @@ export function isJavaScriptProject(files: ProjectFiles): boolean {
  */
 export function isServiceProject(files: ProjectFiles): boolean {
   if (!isJavaScriptProject(files)) return false
-  return files.names('').some((name) => CODE.test(name)) || dependenciesOf(files).join() !== 'rollcall'
+  const { dependencies, devDependencies } = manifestOf(files)
+  const packages = Object.keys({ ...fieldsOf(dependencies), ...fieldsOf(devDependencies) })
+  return files.names('').some((name) => CODE.test(name)) || packages.join() !== 'rollcall'
 }
 
-function dependenciesOf(files: ProjectFiles): string[] {
-  try {
-    const { dependencies, devDependencies } = JSON.parse(files.read('package.json')[0]?.text ?? '')
-    return Object.keys({ ...dependencies, ...devDependencies })
-  } catch {
-    return [] // npm has not written this file
-  }
+/** The name in the package.json of a JavaScript service. */
+export function serviceName(files: ProjectFiles): string | undefined {
+  const { name } = isServiceProject(files) ? manifestOf(files) : {}
+  return typeof name === 'string' ? name : undefined
+}
+
+function manifestOf(files: ProjectFiles): Record<string, unknown> {
+  return fieldsOf(parseJsonc(files.read('package.json')[0]?.text ?? ''))
 }
 
 /**

@@ -119,10 +119,14 @@ export function readCdkContext(directory: string): Record<string, unknown> {
 
 /** Reads one of {@link WRANGLER_FILES}. Throws `config` if it cannot be read. */
 export async function readWorkerSettings(file: string): Promise<Record<string, unknown>> {
-  if (!file.endsWith('.toml')) return readJsonFile(file, parseJsonc)
+  return file.endsWith('.toml') ? await parseToml(file, readTextFile(file)) : readJsonFile(file, parseJsonc)
+}
+
+/** Parses the text of a TOML file. Throws `config` if it is invalid. */
+export async function parseToml(file: string, text: string): Promise<Record<string, unknown>> {
   const { parse, TomlError } = await import('smol-toml')
   try {
-    return parse(readTextFile(file))
+    return parse(text)
   } catch (cause) {
     if (!(cause instanceof TomlError)) throw cause
     // The parser's message quotes the file, which may contain a secret.

@@ -109,8 +109,8 @@ function selectProjects(host: FunctionHost, flag: string | undefined): FunctionP
   if (flag === undefined) return all
   const files = openProject('.')
   const { name } = nameDeployment({ flag })
-  const claims = ([host, 'scheduled'] as const).flatMap((kind) => findExistingName(files, kind)?.claims ?? [])
-  const named = claims.filter(({ value }) => value === name || value === `${name}-controller`)
+  const existing = ([host, 'scheduled'] as const).flatMap((kind) => findExistingName(files, kind)?.all ?? [])
+  const named = existing.filter((each) => each.name === name || each.name === `${name}-controller`)
   const selected = all.filter(({ directory }) => named.some(({ file }) => file.startsWith(`${directory}/`)))
   if (selected.length > 0) return selected
   const directories = all.map(({ directory }) => directory).join(', ')

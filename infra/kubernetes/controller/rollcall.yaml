@@ -11,7 +11,7 @@ distribution:
 topologies:
   app:
     sources:
-      # The pods with this label. Without a basename, rollcall asks each pod for its node name.
+      # Lists the app's pods. If a source has no basename, or a pattern, rollcall asks each pod for its node name.
       - kubernetes: { resource: pods, selector: app=app }
 agent:
   # The kubelet sends its probes from outside the pod, so a loopback address is not enough. This one serves both IPv4 and IPv6.

@@ -12,10 +12,10 @@ const REGISTRY = 'topologies: { web: { sources: [{ registry: { store: durable-ob
 export const CLIENT = join(import.meta.dirname, '../../../clients/erlang/rollcall')
 
 /** What `rollcall init worker` prints in this project. */
-export async function workerNotes(t: TestContext, project: Record<string, string>): Promise<string> {
+export async function workerNotes(t: TestContext, project: Record<string, string>, flags = {}): Promise<string> {
   const directory = await directoryWith(t, { 'rollcall.yaml': REGISTRY, ...project })
   const context = { directory, file: join(directory, 'rollcall.yaml'), env: {}, pack: async () => ARCHIVE }
-  const { notes } = await generateFunctionFiles('worker', context)
+  const { notes } = await generateFunctionFiles('worker', { ...context, ...flags })
   return notes.join('\n')
 }
 

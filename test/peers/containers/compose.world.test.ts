@@ -32,10 +32,10 @@ describe('a Compose project after rollcall init', { skip }, () => {
   })
   after(() => store?.remove())
 
-  async function build(name: string, upstream: Zone['upstream'], files = {}): Promise<Engine> {
+  async function build(name: string, upstream: Zone['upstream'], files = {}, flags = []): Promise<Engine> {
     const directory = join(store.directory, name)
     await writeShop(directory, files)
-    await followInit(directory)
+    await followInit(directory, flags)
     await releaseShop(directory)
     return await createEngine(await readComposeConfig(directory), { store, upstream })
   }
@@ -111,7 +111,7 @@ describe('a Compose project after rollcall init', { skip }, () => {
     let engine: Engine
     const replicas = () => engine.containers('shop').map(withLongName)
     before(async () => {
-      engine = await build('long', 'recursive', { 'rel/env.sh.eex': LONG_NAMES })
+      engine = await build('long', 'recursive', { 'rel/env.sh.eex': LONG_NAMES }, ['--names', 'long'])
     })
     after(() => engine?.down())
 

@@ -36,25 +36,6 @@ const APP = `
     end
   end`
 
-const STATEFUL_SET = `apiVersion: apps/v1
-kind: StatefulSet
-metadata: { name: app, namespace: mesh }
-spec:
-  serviceName: app
-  selector: { matchLabels: { app: app } }
-  template:
-    metadata: { labels: { app: app } }
-    spec:
-      containers:
-        - name: app
-          image: app
-          env:
-            - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
-            - { name: RELEASE_DISTRIBUTION, value: name }
-            - { name: RELEASE_NODE, value: app@$(POD_NAME).app.mesh.svc.cluster.local }
-            - { name: RELEASE_COOKIE, valueFrom: { secretKeyRef: { name: app, key: cookie } } }
-`
-
 /** Where a program runs. */
 interface Machine {
   readonly host: Host
@@ -71,12 +52,12 @@ async function writeAll(directory: string, files: Readonly<Record<string, string
 }
 
 /** Runs `init` in a project and builds its release. Creates three hosts with an epmd each, and one for DNS and the controller. */
-async function openSite(t: TestContext, project: Readonly<Record<string, string>>, family: 4 | 6 = 4) {
+async function openSite(t: TestContext, { project = {}, place, family = 4, ...flags }) {
   const temporary = await temporaryDirectory()
   const directory = temporary.path
   await writeAll(directory, { 'mix.exs': 'def project, do: [app: :app]', ...project })
   const pack = async () => ({ tag: 'test', file: 'rollcall.tgz', bytes: Buffer.of() })
-  const { files } = await generateInitFiles(undefined, { directory, env: {}, pack })
+  const { files } = await generateInitFiles(place, { directory, env: {}, pack, ...flags })
   await writeAll(directory, files)
   const config = Object.keys(files).find((path) => path.endsWith('rollcall.yaml')) ?? assert.fail()
 
@@ -144,9 +125,8 @@ describe('the files that init generates connect unmodified releases', {
     const project = {
       'fly.toml': "app = 'shop'\n",
       'rel/env.sh.eex': script ?? assert.fail(),
-      'config/runtime.exs': 'config :app, :dns_cluster_query, System.get_env("DNS_CLUSTER_QUERY")',
     }
-    const site = await openSite(t, project, 6)
+    const site = await openSite(t, { project, place: 'fly', family: 6 })
     await site.serveDns({ internal: site.hosts.map(({ address }) => `shop AAAA ${address}`) })
     const boot = (host: Host, build: string) =>
       site.startNode(
@@ -174,7 +154,8 @@ describe('the files that init generates connect unmodified releases', {
   it('with StatefulSet hostnames', {
     skip: missingPrograms('kube-apiserver', 'openssl'),
   }, async (t) => {
-    const site = await openSite(t, { 'k8s/app.yaml': STATEFUL_SET })
+    const sources = ['kubernetes: { resource: pods, selector: app=app }']
+    const site = await openSite(t, { place: 'kubernetes', namespace: 'mesh', sources })
     const certificates = await temporaryDirectory()
     const plane = await createControlPlane(certificates.path)
     t.after(async () => {
@@ -211,7 +192,7 @@ describe('the files that init generates connect unmodified releases', {
   })
 
   it('with the default short names, which the controller cannot resolve', async (t) => {
-    const site = await openSite(t, { 'lib/app.ex': 'children = [{DNSCluster, query: "app.example.test"}]' })
+    const site = await openSite(t, { sources: ['dns: { query: app.example.test }'] })
     await site.serveDns({
       'example.test': site.hosts.flatMap(({ address }, index) => [`app A ${address}`, `box${index} A ${address}`]),
     })

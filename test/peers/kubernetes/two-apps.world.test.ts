@@ -54,10 +54,9 @@ test('two apps in one namespace keep their own controllers, form separate cluste
     const project = join(directory, app)
     await mkdir(project)
     await writeFile(join(project, 'mix.exs'), `def project, do: [app: :${app}]`)
-    await writeFile(join(project, 'app.yaml'), deploymentOf(app))
-    const { bootLines } = await init(project)
+    const { bootLines } = await init(project, { app, namespace })
     await writeFile(join(project, 'vm.args'), [...bootLines, `-kernel net_setuptime ${PATIENT_S}`].join('\n'))
-    await kubectl('create', 'secret', 'generic', app, `--from-literal=cookie=${cookie}`)
+    await kubectl('create', 'secret', 'generic', `${app}-cookie`, `--from-literal=cookie=${cookie}`)
     // kubectl says "configured" or "unchanged" for an object that the other app has created.
     assert.match(await kubectl('apply', '-k', join(project, 'rollcall')), /^(\S+ created\n)+$/)
     records.push(...(await recordsOf(plane, { namespace, service: `${app}-rollcall` }, kubelet.logs)))
@@ -103,15 +102,3 @@ test('two apps in one namespace keep their own controllers, form separate cluste
   for (const peers of clusters) assert.ok(await isCluster(peers))
   for (const peer of clusters.flat()) assert.equal(await peer.evaluate(NODEDOWNS), '0')
 })
-
-function deploymentOf(app: string): string {
-  return `kind: Deployment
-metadata: { name: ${app}, namespace: ${namespace} }
-spec:
-  selector: { matchLabels: { app: ${app} } }
-  template:
-    spec:
-      containers:
-        - env: [{ name: RELEASE_COOKIE, valueFrom: { secretKeyRef: { name: ${app}, key: cookie } } }]
-`
-}
