@@ -46,7 +46,7 @@ export const EXCEPTIONS: readonly Exception[] = [
     guarantee: 'True reports',
     setups: ['function', 'sidecars', 'cron per node'],
     reason:
-      'With a registry, nodes that are cut off from the function lose their leases, which looks like a scale-down. Only their own side then reports the partition',
+      'With a registry, nodes that are cut off from the function lose their leases. The health reports them as lost, but the status of the other nodes shows a scale-down',
     checks: ['notFine'],
     scenarios: ['partition, with a registry'],
   },
