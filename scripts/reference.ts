@@ -22,6 +22,8 @@ interface Option {
   readonly isRequired: boolean
 }
 
+type Row = readonly [name: string, option: Option]
+
 /** Returns docs/reference/configuration.md with everything from its heading Options on generated anew. */
 export function configurationPage(page: string): string {
   const { general, ofSources } = allOptions()
@@ -35,7 +37,7 @@ must be set if its parent is, except that \`mesh\` takes one of its two.
 ${generalTable(general.filter(isCommon))}
 ## Source options
 
-Each entry of \`sources\` is one [source](sources.md) or [plugin](../guides/plugins.md) with its options: \`- dns: { query: web.internal }\`.
+Each entry of \`sources\` is one [source](sources.md) or [plugin](../guides/plugins.md) with its options. So \`dns.query\` is written \`- dns: { query: web.internal }\`.
 
 ${sourceTable(ofSources.filter(isCommonInSource))}
 ## Advanced options
@@ -43,6 +45,8 @@ ${sourceTable(ofSources.filter(isCommonInSource))}
 Most clusters need none of these. They are as stable as the other options.
 
 ${generalTable(general.filter((option) => !isCommon(option) && !holdsCommon(option)))}
+## Advanced source options
+
 ${sourceTable(ofSources.filter((option) => !isCommonInSource(option)))}`
 }
 
@@ -109,16 +113,27 @@ function nameInSource({ path }: Option): string {
 }
 
 function generalTable(options: readonly Option[]): string {
-  const rows = options.map((option) => rowOf(option.path.join('.').replace(/^topologies\./, '$&*.'), option))
-  return `| Option | Type | Default | Description |\n|---|---|---|---|\n${rows.join('')}`
+  return tableOf(options.map((option) => [`\`${option.path.join('.').replace(/^topologies\./, '$&*.')}\``, option]))
 }
 
 /** An option that several sources share gets one row, at the top. */
 function sourceTable(options: readonly Option[]): string {
-  const rows = [...Map.groupBy(options, (option) => rowOf(nameInSource(option), option))]
-    .toSorted(([, a], [, b]) => b.length - a.length)
-    .map(([row, same]) => `| ${quoted(same.map(({ path: [kind = ''] }) => kind))} ${row}`)
-  return `| Source | Option | Type | Default | Description |\n|---|---|---|---|---|\n${rows.join('')}`
+  const rows = [...Map.groupBy(options, (option) => nameInSource(option) + cellsOf(option)).values()]
+  return tableOf(rows.toSorted((a, b) => b.length - a.length).map(sourceRow))
+}
+
+/** The one row for options that differ only in their source. */
+function sourceRow(same: readonly Option[]): Row {
+  const [option] = same as [Option]
+  if (same.length === 1) return [`\`${option.path.join('.')}\``, option]
+  const kinds = same.map(({ path: [kind = ''] }) => kind)
+  const where = kinds.length === Object.keys(SOURCES).length ? 'every source' : quoted(kinds)
+  return [`\`${nameInSource(option)}\` of ${where}`, option]
+}
+
+function tableOf(rows: readonly Row[]): string {
+  const lines = rows.map(([name, option]) => `| ${name} | ${cellsOf(option)} |\n`)
+  return `| Option | Type | Default | Description |\n|---|---|---|---|\n${lines.join('')}`
 }
 
 function quoted(names: readonly string[]): string {
@@ -132,7 +147,8 @@ function partsOf(schema: JsonSchema): JsonSchema[] {
   return [...(properties ? [schema] : []), ...inside.flatMap((each) => partsOf(each))]
 }
 
-function rowOf(name: string, { schema, isRequired }: Option): string {
+/** The type, default and description of an option. */
+function cellsOf({ schema, isRequired }: Option): string {
   const { description = '', default: value } = schema
   // A computed default and the range of a duration are sentences of the description.
   const [sentence, computed] = /(?:^| )Default: (.*?)\.(?= [A-Z]|$)/.exec(description) ?? []
@@ -146,7 +162,7 @@ function rowOf(name: string, { schema, isRequired }: Option): string {
     value === undefined
       ? escape(computed ?? '')
       : `\`${JSON.stringify(value).replaceAll('"', '').replaceAll(',', ', ')}\``
-  return `| \`${name}\` | ${type} | ${isRequired ? '**required**' : given} | ${escape(text)} |\n`
+  return `${type} | ${isRequired ? '**required**' : given} | ${escape(text)}`
 }
 
 const NAMES: Readonly<Record<string, string>> = {
