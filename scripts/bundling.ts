@@ -5,7 +5,6 @@ import { gzipSync } from 'node:zlib'
 import type { BuildOptions, Plugin } from 'esbuild'
 import { RULES } from '../cli/config/schema-rules.ts'
 import { SOURCES } from '../cli/config/sources.ts'
-import { MANIFESTS } from '../cli/init/manifests.ts'
 import { TEMPLATES } from '../cli/init/templates.ts'
 import { NAMING_SCRIPT } from '../cli/shared/naming-script.ts'
 import { nodeModules } from '../infra/aws/node-modules.ts'
@@ -21,9 +20,6 @@ const root = join(import.meta.dirname, '..')
 const manifests: Plugin = {
   name: 'manifests',
   setup(bundler) {
-    bundler.onLoad({ filter: /[/\\]cli[/\\]init[/\\]manifests\.ts$/ }, () => ({
-      contents: `export const MANIFESTS = ${JSON.stringify(MANIFESTS)}`,
-    }))
     bundler.onLoad({ filter: /[/\\]cli[/\\]shared[/\\]naming-script\.ts$/ }, () => ({
       contents: `export const NAMING_SCRIPT = ${JSON.stringify(NAMING_SCRIPT)}`,
     }))

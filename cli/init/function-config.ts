@@ -61,11 +61,6 @@ export function hasPort(source: RawConfig): boolean {
   return Object.entries(source).some(([kind, options]) => listsServices(kind, fieldsOf(options)))
 }
 
-/** The topologies whose `alert` is on only by default, by name. */
-export function topologiesWithDefaultAlert(raw: RawConfig): string[] {
-  return topologiesWithRegistry(raw).flatMap(([name, { alert }]) => (alert === undefined ? name : []))
-}
-
 /** The name and the options of each topology. The config need not be valid. */
 export function topologiesOf(raw: RawConfig): [string, RawConfig][] {
   return Object.entries(fieldsOf(raw['topologies'])).map(([name, topology]) => [name, fieldsOf(topology)])

@@ -6,7 +6,7 @@ import type { RawConfig } from '../deploy/function-config.ts'
 import type { FunctionHost } from '../shared/function-project.ts'
 import type { Step } from '../shared/steps.ts'
 import { type DeploymentKind, type DeploymentName, findExistingName, nameDeployment } from './deployment-name.ts'
-import { topologiesWithDefaultAlert, topologiesWithRegistry } from './function-config.ts'
+import { topologiesWithRegistry } from './function-config.ts'
 import { serviceName } from './javascript-steps.ts'
 import { type InitOutput, withArchive } from './output.ts'
 import type { PackageArchive } from './package-archive.ts'
@@ -102,7 +102,8 @@ export function packageDirectory(
 
 /** Says when to turn off the alert that a registry has by default. A Worker has no such alert. */
 export function alertNotes(raw: RawConfig): string[] {
-  return topologiesWithDefaultAlert(raw).flatMap((topology) => [
+  const withDefault = topologiesWithRegistry(raw).filter(([, { alert }]) => alert === undefined)
+  return withDefault.flatMap(([topology]) => [
     `With Prometheus or on Lambda, the topology ${topology} alerts after 5 minutes without a connected cluster: ${ALERT_GUIDE}.`,
     'If its nodes send no health reports, as with cron.sh or a controller, set alert: false in it.',
   ])

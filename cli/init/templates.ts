@@ -11,35 +11,13 @@ const ROOT = new URL('../../', import.meta.url)
 const CLIENT = 'clients/erlang/rollcall'
 const CLIENT_README = 'clients/erlang/README.md'
 
-const WORKER = `import { createWorker } from 'rollcall/functions/worker'
-// check.js writes this file from rollcall.yaml.
-import config from './.wrangler/rollcall.json'
-
-export { RegistryObject } from 'rollcall/functions/worker'
-export default createWorker({ config })
-`
-
-const CHECK = `// wrangler runs this before it deploys. With an invalid config, the Worker would respond to every request with 503.
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
-import { RollcallError } from 'rollcall/core'
-import { readWorkerConfig } from 'rollcall/deploy'
-import { experimental_readRawConfig } from 'wrangler'
-
-const settings = ['wrangler.json', 'wrangler.jsonc', 'wrangler.toml'].find((file) => existsSync(file))
-const { rawConfig } = await experimental_readRawConfig({ config: settings })
-try {
-  const config = await readWorkerConfig(rawConfig, { file: 'rollcall.yaml', env: process.env }, console.warn)
-  mkdirSync('.wrangler', { recursive: true })
-  writeFileSync('.wrangler/rollcall.json', JSON.stringify(config))
-} catch (error) {
-  if (!(error instanceof RollcallError)) throw error
-  console.error(error.message)
-  process.exitCode = 2
-}
-`
-
 function read(path: string): string {
   return readFileSync(new URL(path, ROOT), 'utf8')
+}
+
+/** The text of each file in a directory, by its name. */
+function readAll(directory: string): Record<string, string> {
+  return Object.fromEntries(readdirSync(new URL(directory, ROOT)).map((name) => [name, read(directory + name)]))
 }
 
 function withEntries(path: string): string {
@@ -83,7 +61,9 @@ function gleamModule(): string {
 /** The repository's deployment files, adapted to import the installed package. The build replaces this module with the contents: see `scripts/bundling.ts`. */
 export const TEMPLATES = {
   wrangler: read('wrangler.toml'),
-  workerCode: { 'worker.js': WORKER, 'check.js': CHECK },
+  workerCode: readAll('infra/cloudflare/'),
+  manifests: readAll('infra/kubernetes/controller/'),
+  compose: read('infra/docker/controller-compose.yaml'),
   cdk: JSON.parse(read('infra/aws/cdk.json')) as { context: object },
   functionStack: stackFrom('function-app.ts'),
   scheduledStack: stackFrom('app.ts'),

@@ -3,6 +3,7 @@ import { lstatSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs
 import { dirname } from 'node:path'
 import { RollcallError } from '../../core/common/error.ts'
 import { printLines } from '../shared/print.ts'
+import { codeOf } from './project/project-files.ts'
 
 /** A file's path and its content. */
 export type FileEntry = readonly [path: string, content: string | Uint8Array]
@@ -51,8 +52,4 @@ function deleteBackup(path: string): void {
 /** Unlike `existsSync`, this counts a broken symbolic link. */
 function exists(path: string): boolean {
   return lstatSync(path, { throwIfNoEntry: false }) !== undefined
-}
-
-function codeOf(error: unknown): string | undefined {
-  return (error as NodeJS.ErrnoException).code
 }
