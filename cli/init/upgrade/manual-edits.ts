@@ -61,8 +61,8 @@ function stackEdits(directory: string, stack: Readonly<Record<string, string>>):
   for (const [name, text] of differing) writeFileSync(join(copies, name), text)
   const [own, latest] = [shellWord(directory), shellWord(copies)]
   return [
-    `Optional: these files in ${directory} differ from this version's: ${differing.map(([name]) => name).join(', ')}.`,
-    ...section('The function runs with yours. To see the changes:', [
+    `These files in ${directory} differ from this version's: ${differing.map(([name]) => name).join(', ')}.`,
+    ...section("They set the function's Node.js runtime, which must be 26. To see the changes:", [
       `for file in ${latest}/*; do diff -uN ${own}/"\${file##*/}" "$file"; done`,
     ]),
     ...section('If you have no edits of your own in them, take them all:', [`cp ${latest}/* ${own}`]),
