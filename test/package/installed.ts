@@ -19,6 +19,8 @@ const SOURCES = [
   'core',
   'functions',
   'infra/aws',
+  'infra/cloudflare',
+  'infra/docker',
   'runtime',
   'sources',
   'scripts',
