@@ -18,7 +18,7 @@ import { start } from './terminal.ts'
 const installed = await installPackage(dirname(process.execPath))
 after(installed.remove)
 
-it('the quickstart connects three JavaScript services and three Elixir nodes', {
+it('the quickstart connects three JavaScript services and three Elixir nodes, and shows a kill of each', {
   skip: installed.missing || missingPrograms('elixir', 'epmd'),
 }, async (t) => {
   const [port, ...ports] = await freePorts(4)
@@ -65,4 +65,13 @@ it('the quickstart connects three JavaScript services and three Elixir nodes', {
   const check = () => shell(variables + blockWith('rollcall status'), join(app, 'rollcall-serve'))
   const isConnected = async () => (await check()).match(/^(web|services): connected/gm)?.length === 2
   await until('both topologies to be connected', isConnected, { intervalMs: 2_000 })
+
+  await Promise.all([services[0].kill(), nodes[0].kill()])
+  let report = ''
+  async function namesBoth() {
+    report = await check().catch((error) => error.message)
+    // Only a service that listens can be confirmed as crashed. Any other has to expire.
+    return report.includes(`Crashed: service-${ports[0]}@localhost`) && /web: degraded\n.*one@127\.0\.0\.1/.test(report)
+  }
+  await until('the status to name both', namesBoth, { intervalMs: 2_000, hint: () => report })
 })
