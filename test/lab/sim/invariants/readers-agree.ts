@@ -110,8 +110,8 @@ function rulesOf(
         : isReady || !isFormed,
     '/readyz/<node> follows the status':
       names(readyPeers) === names(isUp ? connected.filter(({ removal }) => removal?.reason !== 'leaving') : []),
-    'status fails exactly if it is not ready, a running node refuses, it may be split, or it was never formed':
-      isHealthy === (isReady && !isRefused && !mayBeSplit && !isFirstNode),
+    'status fails exactly if it is not ready, a running node refuses, it may be split, a sync hangs, or it was never formed':
+      isHealthy === (isReady && !isRefused && !mayBeSplit && status.unsynced === undefined && !isFirstNode),
     'the headline is red exactly if status fails': (headline === 'bad') === !isHealthy,
     'the headline is green only if no peer is missing': headline !== 'ok' || missing.length === 0,
     "a node's round passes exactly if it is ready": status.controller || hasRoundPassed === isReady,
