@@ -23,8 +23,9 @@ const LOOKS = 10
 const LOOK_MS = 250
 // V8 keeps some memory after it was used. An agent with 120 MB had 140 MB at most.
 const MEMORY_SLACK_BYTES = 32 * 1024 * 1024
-// If the other end of an idle connection dies, this is only noticed at the next use, or after the keep-alive.
-const SETTLING_MS = 30_000
+// When requests overlap, an agent's pool opens a further connection to the function, which closes it only after 135 s
+// without use. If the other end of an idle connection dies, that too is noticed only at the next use.
+const SETTLING_MS = 165_000
 
 /**
  * The processes of a mesh by kind and host, such as `sidecar app@10.77.0.1`. named is not included, because it is not part of this project.

@@ -35,7 +35,7 @@ const FAULT_MS = 12_000
 // Longer than the 75 s after which a member drops a silent peer.
 const LONG_FAULT_MS = 80_000
 
-describe('a mesh of real processes on 15 hosts', { skip, timeout: 900_000 }, () => {
+describe('a mesh of real processes on 15 hosts', { skip, timeout: 1_800_000 }, () => {
   let mesh: HostedMesh
   let watch: Watch
   let census: Census
