@@ -55,7 +55,7 @@ export function tokenForm(wanted: Html, refusal: string | undefined): Html {
 <p>${wanted}</p>
 <p id="refusal" class="bad" role="alert">${refusal}</p>
 <label for="secret">Token</label>
-<input id="secret" type="password" autocomplete="off" required autofocus>
+<input id="secret" type="password" autocomplete="off" required>
 <button>Show the status</button>
 <p class="soft">This tab keeps the token until you close it or choose Forget token.</p></form>`
 }

@@ -207,7 +207,10 @@ showState()
 setInterval(showState, CHECK_AGE_MS)
 if (!asksForToken()) {
   schedule()
-} else if (token !== undefined) {
+} else if (token === undefined) {
+  // The autofocus attribute would take effect later, and race with the focus that a refresh sets.
+  document.getElementById('secret').focus()
+} else {
   // A browser sends no token when it loads a page, so the form comes back only if the stored one is refused.
   document.getElementById('token').hidden = true
   void refresh()

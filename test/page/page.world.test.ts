@@ -206,6 +206,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
       const page = await open(t, url, { expected: /status of 401/ })
       assert.doesNotMatch(await text(page), /shop@/)
       assert.match(await text(page), wanted)
+      assert.equal(await page.evaluate('document.activeElement.id'), 'secret')
       assert.deepEqual(await violations(page), [])
       await page.type('#secret', 'a-wrong-token')
       await page.keyboard.press('Enter')
@@ -252,7 +253,7 @@ describe('the status page in Chromium', { skip: missingPrograms('chromium'), tim
     apps.shift()
     await page.reload()
     await shows(page, 'lacks the read scope')
-    assert.deepEqual(await page.evaluate('[sessionStorage.length, document.forms[0].id]'), [0, 'token'])
+    assert.deepEqual(await page.evaluate('[sessionStorage.length, document.activeElement.id]'), [0, 'secret'])
   })
 
   it('of a function works below a base path, and behind a proxy that replaces Authorization', async (t) => {
