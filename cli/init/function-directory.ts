@@ -5,12 +5,18 @@ import { withSecretVariables } from '../deploy/literal-secrets.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
 import type { FunctionHost } from '../shared/function-project.ts'
 import type { Step } from '../shared/steps.ts'
-import { type DeploymentKind, type DeploymentName, findExistingName, nameDeployment } from './deployment-name.ts'
+import {
+  type DeploymentKind,
+  type DeploymentName,
+  findExistingName,
+  nameDeployment,
+  requireOwnName,
+} from './deployment-name.ts'
 import { topologiesWithRegistry } from './function-config.ts'
 import { serviceName } from './javascript-steps.ts'
 import { type InitOutput, withArchive } from './output.ts'
 import type { PackageArchive } from './package-archive.ts'
-import { hasProjectBelow, readApplication } from './project/application.ts'
+import { readApplication } from './project/application.ts'
 import type { ProjectFiles } from './project/project-files.ts'
 import { secretNotes } from './report.ts'
 
@@ -59,8 +65,9 @@ export function nameFunction(
   kind: DeploymentKind,
 ): DeploymentName {
   const app = readApplication(files).name ?? serviceName(files)
-  // With a project only in a subdirectory, `init` was probably meant to run there.
-  const origin = { flag, existing: findExistingName(files, kind), app, isRequired: hasProjectBelow(files) }
+  const origin = { flag, existing: findExistingName(files, kind), app }
+  // A server is in no account, so its name only tells the app's environments apart.
+  if (kind !== 'serve') requireOwnName(origin)
   return nameDeployment(origin, kind === 'scheduled' ? '-controller' : '')
 }
 

@@ -1,4 +1,5 @@
-# The rollcall controller. Include this file in the project's Compose file. Run one container: nodes that boot together must call the same one.
+# The rollcall controller. Include this file in the project's Compose file.
+# Run one container: nodes that boot together must call the same one.
 services:
   app-rollcall:
     build: .

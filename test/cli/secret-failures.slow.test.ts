@@ -159,7 +159,7 @@ it('no file or note of init worker and init lambda has a part of a secret', () =
       ]) {
         let output: string
         try {
-          output = JSON.stringify(generate({ raw, file: 'rollcall.yaml', env: {}, files }, archive))
+          output = JSON.stringify(generate({ raw, file: 'rollcall.yaml', env: {}, files, flag: 'shop' }, archive))
           written.add(path.join('.'))
         } catch (error) {
           assert.equal(error.code, 'config', error.stack)

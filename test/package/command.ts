@@ -102,7 +102,7 @@ export function checkFirstSteps(command: Command): void {
   })
 
   it('writes the manifests for Kubernetes, with its package or the reason why it cannot', async () => {
-    const printed = await shell.run('init', 'kubernetes')
+    const printed = await shell.run('init', 'kubernetes', '--app', 'shop')
     assert.match(printed, /^wrote rollcall\/statefulset\.yaml$/m)
     const tarball = /^wrote rollcall\/rollcall-\d[\w.-]+-[0-9a-f]{12}\.tgz$/m
     assert.match(printed, command.isAlone ? /^Cannot write \S+\.tgz: .*single executable/m : tarball)

@@ -116,7 +116,7 @@ for (const node of users)
     async function init(host: string, config: string): Promise<string> {
       const cwd = await mkdtemp(join(directory, 'project-'))
       await writeFile(join(cwd, 'rollcall.yaml'), config)
-      await run([join(directory, 'node_modules/.bin/rollcall'), 'init', host], { cwd, bin })
+      await run([join(directory, 'node_modules/.bin/rollcall'), 'init', host, '--app', 'rollcall'], { cwd, bin })
       const made = join(cwd, `rollcall-${host}`)
       await installProject({ cwd: made, bin })
       return made
@@ -208,7 +208,7 @@ describe('the install step of a Dockerfile gives the command, without git', { sk
   /** Runs `init kubernetes` in a new project, and returns the directory that it writes. */
   async function initKubernetes(installedIn: string): Promise<string> {
     const cwd = await mkdtemp(join(directory, 'project-'))
-    await run([join(installedIn, 'node_modules/.bin/rollcall'), 'init', 'kubernetes'], { cwd, bin })
+    await run([join(installedIn, 'node_modules/.bin/rollcall'), 'init', 'kubernetes', '--app', 'shop'], { cwd, bin })
     return join(cwd, 'rollcall')
   }
 

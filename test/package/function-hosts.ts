@@ -103,7 +103,7 @@ export async function serveFunctionUrl(t: TestContext, current: () => Pick<Lambd
 /** Runs `rollcall init` without a config, and `npm install` in the directory that it writes. */
 async function init({ directory }: Installed, host: string): Promise<{ cwd: string; token: string }> {
   const project = await mkdtemp(join(directory, 'project-'))
-  const output = await run([join(directory, COMMAND), 'init', host], { cwd: project, bin })
+  const output = await run([join(directory, COMMAND), 'init', host, '--app', 'rollcall'], { cwd: project, bin })
   const [, token] = /ROLLCALL_TOKEN=(\S+)/.exec(output) ?? assert.fail(output)
   const cwd = join(project, `rollcall-${host}`)
   await installProject({ cwd, bin })

@@ -10,7 +10,13 @@ import { workerFiles } from '../../../cli/init/worker.ts'
 import { directoryWith } from '../set-up.ts'
 import { ARCHIVE, NEW_CONFIG } from './projects.ts'
 
-const PROJECT = { raw: NEW_CONFIG, file: 'rollcall.yaml', env: {}, files: openProject(import.meta.dirname) }
+const PROJECT = {
+  raw: NEW_CONFIG,
+  file: 'rollcall.yaml',
+  env: {},
+  files: openProject(import.meta.dirname),
+  flag: 'shop',
+}
 
 function alertsOf(project: Partial<ProjectConfig>): readonly string[] | undefined {
   const { files } = lambdaFiles({ ...PROJECT, ...project }, ARCHIVE)

@@ -22,7 +22,7 @@ const WITH_BOTH = `${WITH_BASENAME}auth:\n  - { name: agents, sha256: ${'a1'.rep
 const origin = { file: 'rollcall.yaml', env: { RELEASE_COOKIE: 'a-cookie' } }
 
 function init(filesOf, text: string) {
-  const project = { ...origin, raw: parse(text), files: openProject(import.meta.dirname) }
+  const project = { ...origin, raw: parse(text), files: openProject(import.meta.dirname), flag: 'shop' }
   return filesOf(project, ARCHIVE)
 }
 

@@ -21,8 +21,7 @@ import { ARCHIVE, NEW_CONFIG } from './projects.ts'
 
 const STATIC = 'static: { nodes: [a@h] }'
 const CONTROLLER = 'distribution: { beam: { mode: controller, cookie: "${RELEASE_COOKIE}" } }'
-// This directory has no app.
-const origin = { file: 'rollcall.yaml', env: {}, files: openProject(import.meta.dirname) }
+const origin = { file: 'rollcall.yaml', env: {}, files: openProject(import.meta.dirname), flag: 'shop' }
 const workerFiles = (config: ProjectConfig) => generateWorker(config, ARCHIVE)
 const lambdaFiles = (config: ProjectConfig) => generateLambda(config, ARCHIVE)
 
@@ -262,7 +261,7 @@ describe('the directory for a controller on Lambda', () => {
     const { files, next } = lambdaFiles(given(STATIC, `${CONTROLLER}\nagent: { state: state.json }`))
     assert.deepEqual(parse(files['rollcall-lambda/rollcall.yaml'] ?? ''), given(STATIC, CONTROLLER).raw)
     assert.deepEqual(JSON.parse(files['rollcall-lambda/cdk.json'] ?? '').context.subnets, [])
-    assert.match(next.join('\n'), /--name \/rollcall-controller\/RELEASE_COOKIE --value "\$RELEASE_COOKIE"/)
+    assert.match(next.join('\n'), /--name \/shop-rollcall-controller\/RELEASE_COOKIE --value "\$RELEASE_COOKIE"/)
   })
 
   it('gets a variable for a literal cookie, which the stack would refuse', () => {

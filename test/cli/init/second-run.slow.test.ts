@@ -353,7 +353,7 @@ it('--upgrade refuses the flags that it would ignore', async (t) => {
 })
 
 it("init --upgrade beside a JavaScript service says how to install the new tarball, but not in the function's project", async (t) => {
-  await enterApp(t, { 'package.json': '{}' })
+  await enterApp(t, { 'package.json': '{ "name": "shop" }' })
   rmSync('mix.exs')
   await init('worker')
   assert.ok((await upgrade('worker')).includes(`cp rollcall-worker/${NEW.file} .\n     npm install ./${NEW.file}`))

@@ -53,7 +53,7 @@ export async function buildLambda(cli: string, directory: string): Promise<Proje
 
 async function init(host: string, { cli, directory }, packages: Record<string, string>) {
   const app = await mkdtemp(join(directory, 'app-'))
-  const output = await run(['node', cli, 'init', host], { cwd: app, bin })
+  const output = await run(['node', cli, 'init', host, '--app', 'rollcall'], { cwd: app, bin })
   const [, token] = /ROLLCALL_TOKEN=(\S+)/.exec(output) ?? assert.fail(output)
   const cwd = join(app, `rollcall-${host}`)
   await mkdir(join(cwd, 'node_modules'))

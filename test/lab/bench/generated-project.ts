@@ -49,7 +49,10 @@ export async function startGeneratedServer(place: Place): Promise<Serving & { re
 
 async function init(host: string, { root, directory }: Place): Promise<{ cwd: string; token: string }> {
   const project = await mkdtemp(join(directory, 'project-'))
-  const output = await run(['node', join(root, 'cli/main.ts'), 'init', host], { cwd: project, bin })
+  const output = await run(['node', join(root, 'cli/main.ts'), 'init', host, '--app', 'rollcall'], {
+    cwd: project,
+    bin,
+  })
   const [, token] = /ROLLCALL_TOKEN=(\S+)/.exec(output) ?? assert.fail(output)
   const cwd = join(project, `rollcall-${host}`)
   await run(['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund'], { cwd, bin })

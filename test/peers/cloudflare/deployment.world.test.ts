@@ -14,7 +14,7 @@ const { unstable_readConfig: readConfig } = await import('wrangler')
 
 test('wrangler restarts the objects of a generated project at once, so that they accept its new tokens', async (t) => {
   const origin = { raw: NEW_CONFIG, file: 'rollcall.yaml', env: {}, files: openProject(import.meta.dirname) }
-  const { files } = workerFiles(origin, ARCHIVE)
+  const { files } = workerFiles({ ...origin, flag: 'rollcall' }, ARCHIVE)
   const directory = join(await directoryWith(t, files), 'rollcall-worker')
   const settings = readConfig({ config: join(directory, 'wrangler.toml') })
   assert.equal(settings.durable_objects.code_update_strategy?.mode, 'immediate')

@@ -70,7 +70,7 @@ describe('an image of rollcall', { skip: missingContainers() || missingReleases(
   })
 
   it('connects real nodes as a non-root user, if it is built from the Dockerfile of init kubernetes', async (t) => {
-    const { code, stderr } = await runCli(['init', 'kubernetes'], { cwd: project })
+    const { code, stderr } = await runCli(['init', 'kubernetes', '--app', 'shop'], { cwd: project })
     assert.equal(code, 0, stderr)
     await assertRunsController(t, await store.build(join(project, 'rollcall')))
   })
