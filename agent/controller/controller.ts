@@ -16,8 +16,8 @@
 // - The check that a node responds: `net_kernel`'s `is_auth` request.
 // - The probe: `auth:get_cookie/1`, `net_kernel:allowed/0`, `connecttime/0` and `epmd_module/0`, the `ssl_dist_opts` table, and the `erl_dist` TLS option.
 // - The probe's fallback, and closing stale connections through a member: `net_kernel:hidden_connect_node/1`.
-// - Boot calls and `rollcall_joined`: `global:sync/1`, and the `get_known` and `get_synced` requests of
-//   `global_name_server`.
+// - Boot calls and `rollcall_joined`: `global:sync/1`, the `global_names` table, and the `get_known`, `get_synced`,
+//   `get_protocol_version` and `register` requests of `global_name_server`.
 // - `rollcall doctor`: the `net_sup_dynamic` child of `kernel_sup`.
 import type { BeamConfig } from '../../core/config/config.ts'
 import { RollcallError } from '../../core/common/error.ts'

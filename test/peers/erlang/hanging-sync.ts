@@ -67,3 +67,19 @@ export async function introduce(node: Peer, peer: Peer): Promise<void> {
   await node.evaluate(`Version = gen_server:call(global_name_server, get_protocol_version),
     gen_server:cast(global_name_server, {new_nodes, node(), [], [], [{'${peer.node}', Version}], []})`)
 }
+
+/**
+ * Makes a node's `global` repeat its acknowledgement when it has next synced with a peer, as if the first had been
+ * delayed. From OTP 27 on, that peer then deletes this node's names.
+ */
+export const ACKNOWLEDGE_LATE = `sys:install(global_name_server, {fun
+    (none, {in, {_, Message}}, _) when element(1, Message) =:= resolved ->
+      element(2, Message);
+    (Peer, {noreply, _}, _) when Peer =/= none ->
+      case get({sync_tag_my, Peer}) of
+        undefined -> {global_name_server, Peer} ! {init_connect_ack, node(), 0, 0}, done;
+        _ -> Peer
+      end;
+    (Peer, _, _) ->
+      Peer
+  end, none})`

@@ -1,10 +1,11 @@
-%% @private Finds what keeps `global' from syncing. Each function here waits, so it runs in a job.
+%% @private Finds and repairs the faults of a `global' sync. Each function here waits, so it runs in a job.
 %%
-%% It reads undocumented parts of `global': the calls `get_known' and `get_synced', and the table `global_locks'.
+%% It uses undocumented parts of `global': the calls `get_known', `get_synced', `get_protocol_version' and `register',
+%% and the tables `global_locks' and `global_names'.
 %% `global:sync/0' would not say which peer it waits for, and would wait forever for a node that has no `global'.
 -module(rollcall_global).
 
--export([takes_part/2, find_unsynced/0, release_stale_lock/1, abandoned_grants/0]).
+-export([takes_part/2, find_unsynced/0, restore_names/0, release_stale_lock/1, abandoned_grants/0]).
 -include_lib("kernel/include/logger.hrl").
 
 %% How long a running node may take to respond over an existing connection.
@@ -17,13 +18,15 @@
 takes_part(Group, Node) ->
     rollcall_group:call(Group, Node, {application, get_env, [kernel, connect_all]}, ?RESPONSE) =:= {ok, {ok, true}}.
 
-%% Returns the peers that `global' has not synced with. With `blocked', a silent node may be the reason.
+%% Returns the peers that `global' has not synced with. With `blocked', a silent node may be the reason. If there
+%% are none, it first restores the names that the sync has lost.
 -spec find_unsynced() -> {unsynced | blocked, [node()]}.
 find_unsynced() ->
     Own = rollcall_group:own(),
     %% With `global_groups', a peer in another group never syncs.
     SyncsWithAll = takes_part(Own, node()) andalso application:get_env(kernel, global_groups, []) =:= [],
     Pending = [Node || SyncsWithAll, Node <- pending()],
+    [restore_names() || Pending =:= []],
     case Pending =/= [] andalso lists:any(fun has_silent_peer/1, [node(), hd(Pending)]) of
         true -> {blocked, Pending};
         false -> {unsynced, [Node || Node <- Pending, takes_part(Own, Node)]}
@@ -42,6 +45,38 @@ has_silent_peer(Node) ->
     Call = fun(Function) -> rollcall_group:call(rollcall_group:own(), Node, Function, ?RESPONSE) end,
     Replies = [Call({erpc, multicall, [Peers, erlang, node, []]}) || {ok, Peers} <- [Call({erlang, nodes, []})]],
     Replies =:= [{error, down}].
+
+%% Call it after a sync. Agents do the same, in global-sync.ts.
+%%
+%% From OTP 27 on, `global' deletes a peer's names permanently if that peer's `init_connect_ack' arrives after they have
+%% come through a third node. A name is also missing while it is being unregistered, so the names are read again under
+%% this node's lock, which every change takes.
+-spec restore_names() -> ok.
+restore_names() ->
+    InsertMissing = fun() -> maps:foreach(fun insert_name/2, missing_names()) end,
+    [global:trans({global, self()}, InsertMissing, [node()]) || map_size(missing_names()) > 0],
+    ok.
+
+missing_names() ->
+    Peers = gen_server:call(global_name_server, get_known, infinity),
+    Owned = maps:from_list(lists:append(rollcall_job:map(fun names_on/1, Peers))),
+    await_global(node()),
+    maps:without(global:registered_names(), Owned).
+
+%% The names of a peer's own processes. There are none if it has disconnected.
+names_on(Peer) ->
+    await_global(Peer),
+    OwnNames = [{{'$1', '$2', '$3', '_'}, [{'=:=', {node, '$2'}, {node}}], [{{'$1', {{'$2', '$3'}}}}]}],
+    Reply = rollcall_group:call(rollcall_group:own(), Peer, {ets, select, [global_names, OwnNames]}, infinity),
+    [Entry || {ok, Entries} <- [Reply], Entry <- Entries].
+
+%% Returns once that node's `global' has handled its earlier messages, and so has sent or handled the acknowledgement.
+await_global(Node) ->
+    Request = {gen_server, call, [global_name_server, get_protocol_version, infinity]},
+    rollcall_group:call(rollcall_group:own(), Node, Request, infinity).
+
+insert_name(Name, {Pid, Resolve}) ->
+    gen_server:call(global_name_server, {register, Name, Pid, Resolve}, infinity).
 
 %% Call it when a peer has disconnected, which must release that peer's locks.
 %%

@@ -144,6 +144,7 @@ await_sync(Connections, #start{client = Client} = Start) ->
         watch_sync(fun(Progress) -> Client ! {Watcher, Progress} end, OverdueAt, Start)
     end),
     Results = rollcall_job:map(fun sync_with/1, Connections),
+    rollcall_global:restore_names(),
     rollcall_job:stop(Job),
     [Client ! {Watcher, {sync, ended}} || now_ms() >= OverdueAt],
     Results.

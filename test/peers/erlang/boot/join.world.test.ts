@@ -14,6 +14,7 @@ import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
 import { type Controller, COOKIE } from '../controller/controller-mesh.ts'
 import { COUNT_NODEDOWN, NODEDOWNS, startEpmd } from '../erlang.ts'
+import { ACKNOWLEDGE_LATE } from '../hanging-sync.ts'
 import {
   ALONE,
   BECOME_LEADER,
@@ -91,6 +92,16 @@ for (const otp of joinReleases) {
       await lab.list(['n1@localhost', 'n2@localhost', 'n3@localhost'])
       await lab.control({ beam: { boot: 'boot@localhost', epmd: {} } })
       await bootThree(lab, (number) => ({ on: 0, name: `n${number}@localhost`, calls: ['boot@localhost'] }))
+    })
+
+    test('although global deletes them during its sync', async (t) => {
+      const lab = await openBootLab(t, { otp })
+      await lab.control()
+      const first = await lab.boot(1)
+      await first.evaluate(`${BECOME_LEADER}, ${ACKNOWLEDGE_LATE}`)
+      const second = await lab.boot(2)
+      assert.deepEqual(second.atStart, joined([first], ['leader']))
+      assert.equal(await second.evaluate(BECOME_LEADER), 'no')
     })
 
     test('but no names with connect_all false, for which global:sync never returns', async (t) => {

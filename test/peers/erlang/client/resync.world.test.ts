@@ -5,7 +5,7 @@ import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
-import { HOLD_LOCK, provokeStaleLock } from '../hanging-sync.ts'
+import { ACKNOWLEDGE_LATE, HOLD_LOCK, provokeStaleLock } from '../hanging-sync.ts'
 import { labSuite, logOf, openLab, statusOf, untilStatus } from './client-lab.ts'
 
 const CHECK = '{rollcall_global, find_unsynced, 0}'
@@ -74,6 +74,30 @@ for (const otp of joinReleases) {
       const apart = await lab.boot(2, { client: 'none', flags: ['-connect_all', 'false'] })
       await node.evaluate(`true = net_kernel:connect_node('${apart.node}')`)
       assert.equal(await node.evaluate('rollcall_global:find_unsynced()'), '{unsynced,[]}')
+    })
+
+    it('restores the names that global deletes during its sync', async (t) => {
+      const { peers } = await setUp(t, [1, 2])
+      const [owner, peer] = peers
+      await owner.evaluate(`yes = global:register_name(name, whereis(init)), ${ACKNOWLEDGE_LATE}, global:disconnect()`)
+      await until('a check', async () => (await checksOf(peer)) > 0)
+      await until('the name', async () => (await peer.evaluate('global:registered_names()')) === '[name]')
+    })
+
+    it('does not restore a name that is unregistered during the check', async (t) => {
+      const { peers } = await setUp(t, [1, 2])
+      const [owner, peer] = peers
+      await owner.evaluate('yes = global:register_name(name, whereis(init))')
+      // The first half of an unregistration, which holds the lock of each node.
+      await peer.evaluate(`${HOLD_LOCK}, gen_server:call(global_name_server, {unregister, name})`)
+      await peer.evaluate('register(check, spawn(fun rollcall_global:restore_names/0))')
+      const isWaiting =
+        'process_info(whereis(check), current_function) =:= {current_function, {global, random_sleep, 1}}'
+      await until('the check to wait for the lock', async () => (await peer.evaluate(isWaiting)) === 'true')
+      await owner.evaluate('gen_server:call(global_name_server, {unregister, name})')
+      await peer.evaluate('exit(whereis(lock_holder), kill)')
+      await until('the check to end', async () => (await peer.evaluate('whereis(check)')) === 'undefined')
+      assert.equal(await peer.evaluate('global:registered_names()'), '[]')
     })
 
     it('releases a stale lock with one disconnect, and says so', async (t) => {

@@ -6,7 +6,7 @@ import { soon, until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { type Lab, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
 import { loadChanged } from './erlang-client.ts'
-import { HOLD_LOCK, reconnectDuringSync, SYNCERS } from '../hanging-sync.ts'
+import { ACKNOWLEDGE_LATE, HOLD_LOCK, reconnectDuringSync, SYNCERS } from '../hanging-sync.ts'
 
 const ELECT = 'yes = global:register_name(leader, spawn(timer, sleep, [infinity]))'
 
@@ -29,6 +29,16 @@ for (const otp of joinReleases) {
       for (const peers of [1, 2, 3]) {
         assert.deepEqual(await seenAtStart(lab, await lab.boot(peers + 1)), { peers, hasLeader: true, joined: true })
       }
+    })
+
+    it('returns with the names that global deletes during its sync, which still end with their processes', async (t) => {
+      const lab = await openLab(t, otp)
+      const [first] = await lab.cluster([1])
+      await first.evaluate(`${ELECT}, ${ACKNOWLEDGE_LATE}`)
+      const added = await lab.boot(2)
+      assert.deepEqual(await seenAtStart(lab, added), { peers: 1, hasLeader: true, joined: true })
+      await first.evaluate('exit(global:whereis_name(leader), kill)')
+      await until('the name to end', async () => (await added.evaluate('global:registered_names()')) === '[]')
     })
 
     it('returns with the peers that no source lists yet, beside a listed host that is dead', async (t) => {

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, test, type TestContext } from 'node:test'
 import { SYNC } from '../../../../agent/distributions/sidecar/sync-check.ts'
+import { openCluster } from '../../../support/cluster.ts'
+import { joinReleases, missingReleases } from '../../../support/otp.ts'
 import { soon, until } from '../../../support/until.ts'
 import type { Controller } from '../controller/controller-mesh.ts'
-import { HOLD_LOCK, provokeStaleLock } from '../hanging-sync.ts'
+import { ACKNOWLEDGE_LATE, HOLD_LOCK, provokeStaleLock } from '../hanging-sync.ts'
 import { sidecarOf, skip, startNodes } from '../operations/cluster.ts'
 
 test('the check of global:sync ends beside peers without global, and dials no node', { skip }, async (t) => {
@@ -20,6 +22,21 @@ test('the check of global:sync ends beside peers without global, and dials no no
   assert.equal(await soon('the check with connect_all false', apart.evaluate(check)), 'true')
   assert.equal(await unconnected.evaluate('nodes(connected)'), '[]')
 })
+
+for (const otp of joinReleases) {
+  test(`the check on OTP ${otp} restores the names that global deletes`, {
+    skip: missingReleases([otp]),
+  }, async (t) => {
+    const cluster = await openCluster(t, { otp })
+    const [own, peer] = await Promise.all(
+      ['a', 'b'].map((name) => cluster.boot(`${name}@127.0.0.1`, { client: 'none' })),
+    )
+    await peer.evaluate(`yes = global:register_name(name, whereis(init)), ${ACKNOWLEDGE_LATE}`)
+    await own.evaluate(`true = net_kernel:connect_node('${peer.node}')`)
+    assert.equal(await soon('the sync', own.evaluate(`Members = ['${peer.node}'], ${SYNC}`)), 'ok')
+    assert.equal(await own.evaluate('node(global:whereis_name(name))'), `'${peer.node}'`)
+  })
+}
 
 /** Starts a cluster of three nodes with sidecars. */
 async function startCluster(t: TestContext) {
