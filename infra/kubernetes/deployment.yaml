@@ -57,7 +57,7 @@ spec:
             capabilities: { drop: [ALL] }
         # Do not move this container to `initContainers`: Kubernetes stops such a sidecar only after the node has exited.
         - name: rollcall
-          image: registry.example.com/rollcall:0.8.0
+          image: registry.example.com/rollcall:0.9.0
           args: [agent]
           workingDir: /etc/rollcall
           env: *node

@@ -14,11 +14,7 @@ import { assertCompiles, linkPackages, programsIn } from './compile.ts'
 import { installPackage } from './installed.ts'
 
 // The programs that a deliberate change breaks, each with words from its row in the changelog.
-const BROKEN = {
-  'docs/guides/hono.md/block-1.ts': "`app.route('/discovery', createApp(config))`",
-  'examples/hono/app.ts': "`app.route('/discovery', createApp(config))`",
-  'examples/hono/server.ts': "`app.route('/discovery', createApp(config))`",
-}
+const BROKEN = {}
 const FLAG = /--[\w-]+/g
 const env = {
   ...exampleEnv,

@@ -11,7 +11,7 @@ import { missingPrograms } from './programs.ts'
 const ROOT = join(import.meta.dirname, '../..')
 
 /** The release from which users upgrade to today's code. */
-export const LAST_RELEASE = { version: '0.7.0', commit: '570c99d8' }
+export const LAST_RELEASE = { version: '0.8.0', commit: '12f1f3f4' }
 
 /** The last release, unpacked and ready to run. */
 export interface ReleasedSource {

@@ -5,7 +5,7 @@ defmodule Rollcall.MixProject do
   def project do
     [
       app: :rollcall,
-      version: "0.8.0",
+      version: "0.9.0",
       description: "Keeps a BEAM node connected to its cluster, using a rollcall discovery function",
       language: :erlang,
       erlc_options: [:debug_info],

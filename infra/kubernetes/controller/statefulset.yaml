@@ -30,7 +30,7 @@ spec:
             matchLabels: *rollcall
       containers:
         - name: rollcall
-          image: registry.example.com/rollcall:0.8.0
+          image: registry.example.com/rollcall:0.9.0
           args: [agent]
           workingDir: /etc/rollcall
           env:

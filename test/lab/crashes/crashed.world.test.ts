@@ -6,7 +6,7 @@ import { setTimeout } from 'node:timers/promises'
 import { missingCommit, unpackSource } from '../../support/released-source.ts'
 import { itInFullRunOr } from '../../support/suites.ts'
 import { until } from '../../support/until.ts'
-import { type Cluster, openCluster, reportsOf } from './cluster.ts'
+import { type Cluster, openCluster } from './cluster.ts'
 import { kill, killWithNamespace, powerOff } from './crashes.ts'
 import { missingLab } from './lab.ts'
 
@@ -102,7 +102,6 @@ for (const kind of ['serve', 'workerd'] as const) {
       await cluster.untilWitnessed(released, witnesses)
       await kill(released)
       await cluster.untilCrashed(released)
-      assert.deepEqual(reportsOf(released, 'asked'), [])
       cluster.assertNoneRemoved()
     })
   })

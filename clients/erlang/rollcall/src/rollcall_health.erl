@@ -8,7 +8,7 @@
 -export([report/4, other_groups/2, new/1, sent/3, postponed/2, next_at/1, news/2]).
 -export_type([health/0, report/0, news/0]).
 
--define(VERSION, "0.8.0").
+-define(VERSION, "0.9.0").
 -define(MAX_MISSING, 10).
 -define(MAX_GROUPS, 10).
 -define(INTERVAL, 5000).
