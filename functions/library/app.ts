@@ -29,15 +29,6 @@ interface ConfigWithOptions extends Omit<ConfigWithLoaders, 'loaders' | 'stores'
   routes?: AppOptions['routes']
 }
 
-// Other unknown keys are ignored, because the options hold a whole config. Without `guard`, every request would pass.
-const MISNAMED_OPTIONS = {
-  admit: 'guard',
-  reach: 'transports',
-  waits: 'longPoll',
-  elsewhere: 'ownerOf',
-  patienceMs: 'freshWaitMs',
-}
-
 /**
  * Builds a discovery function from a config, for any host or framework that takes a `fetch` handler. Throws `config` if
  * this host cannot serve one of the topologies.
@@ -79,7 +70,6 @@ export function createReadOnlyApp(options: Omit<ConfigWithLoaders, keyof Registr
 
 function build(buildRoutes: typeof buildApp, options: ConfigWithLoaders): DiscoveryApp {
   requireParsed(options)
-  refuseMisnamed(options)
   const { log = { level: 'info' } } = options
   const app = buildRoutes({
     ...options,
@@ -88,12 +78,6 @@ function build(buildRoutes: typeof buildApp, options: ConfigWithLoaders): Discov
     freezing: options.freshWaitMs === Infinity ? createFreezingHost(options.now) : undefined,
   })
   return discoveryAppOf(app)
-}
-
-function refuseMisnamed(options: object): void {
-  for (const [key, name] of Object.entries(MISNAMED_OPTIONS)) {
-    if (key in options) throw new RollcallError('config', `Unknown option ${key}. Rename it to ${name}.`)
-  }
 }
 
 /** JavaScript has no types to catch this mistake. */

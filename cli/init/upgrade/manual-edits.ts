@@ -4,40 +4,20 @@ import { existsSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fieldsOf } from '../../../agent/config/yaml.ts'
-import { requireMap } from '../../deploy/function-config.ts'
-import { deployedConfigFile, type FunctionProject, readJsonFile, readTextFile } from '../../shared/function-project.ts'
-import { readCommandConfig } from '../../shared/read-config.ts'
+import { type FunctionProject, readJsonFile, readTextFile } from '../../shared/function-project.ts'
 import { shellWord } from '../../shared/shell-word.ts'
 import type { Step } from '../../shared/steps.ts'
-import { alertNotes } from '../function-directory.ts'
 import { section } from '../report.ts'
 import { TEMPLATES } from '../templates.ts'
 import { WORKER_PACKAGES } from '../worker.ts'
 import { isOlder, versionIn } from './versions.ts'
 
 /** One step for each edit that can follow the upgrade. Throws `config` if one of its files cannot be read. */
-export async function manualEdits(project: FunctionProject, isScheduled: boolean): Promise<Step[]> {
-  const { directory, host } = project
-  if (host === 'serve') return [await alertEdits(project)]
+export function manualEdits({ directory, host }: FunctionProject, isScheduled: boolean): Step[] {
+  if (host === 'serve') return []
   if (host === 'worker') return [packageEdits(directory, WORKER_PACKAGES)]
   const stack = isScheduled ? TEMPLATES.scheduledStack : TEMPLATES.functionStack
-  return [await alertEdits(project), packageEdits(directory, TEMPLATES.stackPackages), stackEdits(directory, stack)]
-}
-
-/** The edits without which this version would not start. Throws `config` if package.json cannot be read. */
-export function requiredEdits({ directory }: FunctionProject): string[] {
-  // npx and npm start prefer a Node.js that is a dependency of the project, even if it is too old for rollcall.
-  const file = join(directory, 'package.json')
-  const version = versionIn(String(fieldsOf(readJsonFile(file)['dependencies'])['node']))
-  if (version === undefined || !isOlder(version, '26.0.0')) return []
-  return [`In ${file}, remove the dependency "node": it is ${version}, and rollcall needs Node.js 26 or later.`]
-}
-
-/** No file shows whether the nodes send reports, so only the user can tell whether this edit is needed. */
-async function alertEdits(project: FunctionProject): Promise<Step> {
-  const file = await deployedConfigFile(project)
-  const raw = requireMap(await readCommandConfig(file), file)
-  return section(`Check ${file}:`, alertNotes(raw))
+  return [packageEdits(directory, TEMPLATES.stackPackages), stackEdits(directory, stack)]
 }
 
 function packageEdits(directory: string, wanted: Readonly<Record<string, string>>): Step {
@@ -62,7 +42,7 @@ function stackEdits(directory: string, stack: Readonly<Record<string, string>>):
   const [own, latest] = [shellWord(directory), shellWord(copies)]
   return [
     `These files in ${directory} differ from this version's: ${differing.map(([name]) => name).join(', ')}.`,
-    ...section("They set the function's Node.js runtime, which must be 26. To see the changes:", [
+    ...section('To see the changes:', [
       `for file in ${latest}/*; do diff -uN ${own}/"\${file##*/}" "$file"; done`,
     ]),
     ...section('If you have no edits of your own in them, take them all:', [`cp ${latest}/* ${own}`]),

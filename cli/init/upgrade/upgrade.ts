@@ -30,7 +30,7 @@ import { openProject } from '../project/project-files.ts'
 import { section } from '../report.ts'
 import { TEMPLATES } from '../templates.ts'
 import { type FileEntry, writeFiles } from '../write-files.ts'
-import { manualEdits, requiredEdits } from './manual-edits.ts'
+import { manualEdits } from './manual-edits.ts'
 import { isOlder, versionIn } from './versions.ts'
 
 interface UpgradeOptions {
@@ -64,10 +64,9 @@ export async function upgradeProjects(host: FunctionHost, { flag, pack }: Upgrad
     findings.flatMap((each) => each.warnings).map(({ message }) => message),
   )
   const errors = findings.flatMap((each) => each.errors).map(({ message }) => message)
-  const required = [...errors, ...projects.flatMap(requiredEdits)]
-  if (required.length > 0) {
+  if (errors.length > 0) {
     const heading = `Nothing was changed, because rollcall ${VERSION} needs these edits. Make them, and upgrade again:`
-    return { isDone: false, lines: [...section(heading, required), ...warnings] }
+    return { isDone: false, lines: [...section(heading, errors), ...warnings] }
   }
   const { file, bytes } = await pack()
   if (bytes === undefined) {
@@ -77,7 +76,7 @@ export async function upgradeProjects(host: FunctionHost, { flag, pack }: Upgrad
       `This rollcall has no package to upgrade with, as in the single executable. ${advice}`,
     )
   }
-  const edits = await Promise.all(projects.map((project) => manualEdits(project, project.isScheduled)))
+  const edits = projects.map((project) => manualEdits(project, project.isScheduled))
   const entries = projects.flatMap((project) => newFiles(project, { file, bytes }))
   // A Ctrl-C that came meanwhile ends the command here, before anything is written.
   await yieldToLoop()

@@ -59,7 +59,7 @@ test('rollcall config prints a warning once, on stderr', async (t) => {
   }
 })
 
-test('rollcall config lists all that a config of 0.7.0 must change, and each topology that gets the default hosts', async (t) => {
+test('rollcall config lists all mistakes of a config at once, and each topology that gets the default hosts', async (t) => {
   const topologies = {
     web: { sources: [{ registry: { ttl: 60_000 } }], policy: { grace: 300 } },
     jobs: { sources: [{ registry: {} }, { static: { nodes: ['#a@h'] } }] },

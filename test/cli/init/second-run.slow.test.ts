@@ -14,7 +14,7 @@ import { runCli } from '../../support/cli-process.ts'
 import { setVariable } from '../../support/environment.ts'
 import { directoryWith } from '../set-up.ts'
 
-const OLD = { file: 'rollcall-0.7.0-000000000000.tgz', bytes: Buffer.from('old') }
+const OLD = { file: 'rollcall-0.8.0-000000000000.tgz', bytes: Buffer.from('old') }
 const NEW = { file: `rollcall-${VERSION}-111111111111.tgz`, bytes: Buffer.from('new') }
 const START = process.cwd()
 
@@ -53,15 +53,6 @@ for (const [host, namedIn] of Object.entries(NAMED_IN)) {
   const [main, staging] = [`rollcall-${host}`, `rollcall-${host}-staging`]
 
   describe(`init ${host} again`, () => {
-    it("with --upgrade says to remove the project's own Node.js, if that is too old", async (t) => {
-      await enterApp(t)
-      await init(host)
-      edit(`${main}/package.json`, '"dependencies": {', '"dependencies": { "node": "24.21.0",')
-      assert.match(await upgrade(host), /^Nothing was changed.*\n  In \S+package\.json, remove the dependency "node"/)
-      edit(`${main}/package.json`, '24.21.0', '26.0.0')
-      assert.doesNotMatch(await upgrade(host), /"node"/)
-    })
-
     it('names all edits that the config needs, and changes nothing until they are made', async (t) => {
       await enterApp(t)
       await init(host)
@@ -230,17 +221,14 @@ for (const [host, namedIn] of Object.entries(NAMED_IN)) {
       await enterWithStaging(t)
       edit(`${main}/package.json`, /\n/g, '\r\n')
       const { [`${main}/${OLD.file}`]: _main, [`${staging}/${OLD.file}`]: _staging, ...expected } = snapshot()
-      edit(`${main}/client/src/rollcall.app.src`, VERSION, '0.7.0')
+      edit(`${main}/client/src/rollcall.app.src`, VERSION, '0.8.0')
       writeFileSync(`${main}/client/src/rollcall_removed.erl`, '')
       for (const directory of [main, staging]) {
         expected[`${directory}/${NEW.file}`] = 'new'
         expected[`${directory}/package.json`] = expected[`${directory}/package.json`].replace(OLD.file, NEW.file)
       }
       const printed = await upgrade(host)
-      // Only a Worker has no alert, which each environment must check before its deployment.
-      const checks = host === 'worker' ? 0 : 2
-      assert.equal(printed.split('alert: false').length - 1, checks)
-      assert.match(printed, new RegExp(`^${checks + 1}\\. Deploy.*\\n +\\(cd ${staging} .*\\n +\\(cd ${main} `, 'm'))
+      assert.match(printed, new RegExp(`^1\\. Deploy.*\\n +\\(cd ${staging} .*\\n +\\(cd ${main} `, 'm'))
       assert.deepEqual(snapshot(), expected)
       assert.match(await upgrade(host), /already has.*from a newer tarball/s)
       assert.deepEqual(snapshot(), expected)
@@ -258,7 +246,7 @@ for (const [host, namedIn] of Object.entries(NAMED_IN)) {
     })
 
     for (const [fault, prepare, message, options] of [
-      ['a newer tarball', () => edit(`${staging}/package.json`, '0.7.0', '10.0.0'), /10\.0\.0, which is newer/],
+      ['a newer tarball', () => edit(`${staging}/package.json`, '0.8.0', '10.0.0'), /10\.0\.0, which is newer/],
       ['a newer client', () => edit(`${main}/client/src/rollcall.app.src`, VERSION, '10.0.0'), /client has .* newer/],
       ['an unknown version', () => edit(`${main}/package.json`, /file:[^"]+/, 'github:a/b'), /Cannot tell which/],
       ['a broken package.json', () => edit(`${staging}/package.json`, '{', ''), /package\.json is not valid JSON/],

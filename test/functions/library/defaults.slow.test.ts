@@ -73,11 +73,6 @@ describe('createApp with options', () => {
 })
 
 for (const create of [createApp, createMinimalApp, createReadOnlyApp]) {
-  it(`${create.name} refuses admit, instead of running without that guard`, () => {
-    const options = { ...configAt('silent'), loaders: portableSources, stores, admit: () => assert.fail('refused') }
-    assert.throws(() => create(options), { code: 'config', message: /admit.*guard/ })
-  })
-
   it(`${create.name} takes a parsed config with loaders`, async () => {
     const config = parseConfig({ topologies: { web: { sources: ['none'] } }, log: { level: 'silent' } })
     assert.equal((await withRequest(create({ ...config, loaders: {} })).request('/healthz')).status, 200)
