@@ -114,8 +114,3 @@ await writeFile(join(dist, 'agent/THIRD-PARTY-NOTICES'), noticesOf(await bundled
 
 // A Worker serves this directory. tsc copies only the file in it that the code imports.
 await cp(join(root, 'functions/public'), join(dist, 'functions/public'), { recursive: true })
-
-// The bundle.ts in every directory that `init lambda` has written looks for these modules here.
-for (const stub of ['cloudmap-client.js', 'dynamodb-client.js', 'ec2-client.js']) {
-  await writeFile(join(dist, 'sources/aws', stub), `export * from '../bundle-stubs/${stub}'\n`)
-}

@@ -10,7 +10,7 @@ const usedParts: Plugin = {
     bundler.onResolve({ filter: /^(@aws-sdk\/client-|pg\/)/ }, ({ path, kind, importer, resolveDir }) => {
       if (kind !== 'dynamic-import' || !/dist.sources.optional$/.test(resolveDir)) return undefined
       if (path.startsWith('pg/')) return { path, namespace: 'as-module', pluginData: resolveDir }
-      return { path: join(resolveDir, `../aws/${basename(importer, '.js')}-client.js`) }
+      return { path: join(resolveDir, `../bundle-stubs/${basename(importer, '.js')}-client.js`) }
     })
     bundler.onLoad({ filter: /./, namespace: 'as-module' }, ({ path, pluginData: resolveDir }) => ({
       contents: `export { default } from ${JSON.stringify(path)}`,

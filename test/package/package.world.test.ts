@@ -78,8 +78,8 @@ describe('the packed package', { skip: missing }, () => {
     for (const file of start) await reached(file, reachable)
     const assets = Object.keys(ASSETS).map((path) => `dist/functions/public${path}`)
     const others = ['dist/agent/THIRD-PARTY-NOTICES', 'dist/commonjs/package.json', 'LICENSE', 'package.json']
-    // The bundle.ts that `init lambda` writes, in every release, uses these instead of the whole AWS clients.
-    const parts = ['cloudmap', 'dynamodb', 'ec2'].map((name) => `dist/sources/aws/${name}-client.js`)
+    // The bundle.ts that `init lambda` writes uses these instead of the whole AWS clients.
+    const parts = ['cloudmap', 'dynamodb', 'ec2'].map((name) => `dist/sources/bundle-stubs/${name}-client.js`)
     // `createApp` imports this one where a bundler cannot see it.
     parts.push('dist/functions/library/unbundled.js')
     for (const file of parts) await reached(file, reachable)

@@ -10,6 +10,7 @@ import type { Step } from '../../shared/steps.ts'
 import { section } from '../report.ts'
 import { TEMPLATES } from '../templates.ts'
 import { WORKER_PACKAGES } from '../worker.ts'
+import { withCurrentStubs } from './bundle-script.ts'
 import { isOlder, versionIn } from './versions.ts'
 
 /** One step for each edit that can follow the upgrade. Throws `config` if one of its files cannot be read. */
@@ -34,7 +35,7 @@ function packageEdits(directory: string, wanted: Readonly<Record<string, string>
 function stackEdits(directory: string, stack: Readonly<Record<string, string>>): Step {
   const differing = Object.entries(stack).filter(([name, text]) => {
     const file = join(directory, name)
-    return !existsSync(file) || readTextFile(file) !== text
+    return !existsSync(file) || withCurrentStubs(readTextFile(file)) !== text
   })
   if (differing.length === 0) return []
   const copies = mkdtempSync(join(tmpdir(), 'rollcall-stack-'))

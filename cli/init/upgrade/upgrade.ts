@@ -1,6 +1,6 @@
 // `init --upgrade`: puts the running version into a function's project. It replaces only what nobody edits: the
-// tarball, its line in package.json, and the copy of the Erlang client. The environments of an app share that client,
-// so in the app's directory it upgrades them all. Each is deployed on its own.
+// tarball, its line in package.json, a path into it in bundle.ts, and the copy of the Erlang client. The environments
+// of an app share that client, so in the app's directory it upgrades them all. Each is deployed on its own.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fieldsOf } from '../../../agent/config/yaml.ts'
@@ -30,6 +30,7 @@ import { openProject } from '../project/project-files.ts'
 import { section } from '../report.ts'
 import { TEMPLATES } from '../templates.ts'
 import { type FileEntry, writeFiles } from '../write-files.ts'
+import { newBundleScript } from './bundle-script.ts'
 import { manualEdits } from './manual-edits.ts'
 import { isOlder, versionIn } from './versions.ts'
 
@@ -78,14 +79,15 @@ export async function upgradeProjects(host: FunctionHost, { flag, pack }: Upgrad
   }
   const edits = projects.map((project) => manualEdits(project, project.isScheduled))
   const entries = projects.flatMap((project) => newFiles(project, { file, bytes }))
+  const replaced = projects.flatMap((project) => oldPaths(project, file))
+  const scripts = projects.map(newBundleScript).filter((script) => script !== undefined)
+  const scriptPaths = scripts.map(([path]) => path)
   // A Ctrl-C that came meanwhile ends the command here, before anything is written.
   await yieldToLoop()
-  writeFiles(
-    entries,
-    projects.flatMap((project) => oldPaths(project, file)),
-  )
+  writeFiles([...entries, ...scripts], [...replaced, ...scriptPaths])
   const lines = [
     ...projects.map((project) => describeUpgrade(project, file)),
+    ...scriptPaths.map((path) => `${path} now has the path of this version's AWS clients.`),
     'The name, the config and the tokens are unchanged.',
     // The project's own command is the version that it already has.
     ...(projects.every(({ dependency }) => dependency === `file:${file}`) ? [newerTarballAdvice(host)] : []),

@@ -323,6 +323,24 @@ it("a stack's staging gets a table of its own, and a controller beside a renamed
   assert.doesNotMatch(await upgrade('lambda', { flag: 'shop' }), /client|differ|Warnings/)
 })
 
+it("an upgrade corrects the path of the AWS clients in bundle.ts, and keeps the user's edits", async (t) => {
+  await enterApp(t)
+  await init('lambda')
+  const file = 'rollcall-lambda/bundle.ts'
+  const current = read(file)
+  edit(file, '../bundle-stubs/', '../aws/')
+  const printed = await upgrade('lambda')
+  assert.match(printed, /bundle\.ts now has the path/)
+  assert.doesNotMatch(printed, /differ/)
+  assert.equal(read(file), current)
+
+  const edited = current.replace('minify: true', 'minify: false').replaceAll('\n', '\r\n')
+  writeFileSync(file, edited.replace('../bundle-stubs/', '../aws/'))
+  assert.match(await upgrade('lambda'), /differ from this version's: bundle\.ts/)
+  assert.equal(read(file), edited)
+  assert.doesNotMatch(await upgrade('lambda'), /now has the path/)
+})
+
 it('an upgrade orders versions as npm does', () => {
   const names = ['file:rollcall-0.9.0.tgz', 'file:../rollcall-0.10.0-rc.2-0123456789ab.tgz', '0.10.0-rc.10', '^0.10.0']
   const versions = names.map(versionIn)
