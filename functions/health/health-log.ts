@@ -7,19 +7,29 @@ import type { SavedState } from '../cache/saved-state.ts'
 // An object that restarts after this time logs a lasting fault again.
 const SAVED_MS = 86_400_000
 
-/** Creates the function that takes each verdict, and logs those that are a change. */
-export function createHealthLog(log: Log, saved?: SavedState): (topology: string, health: Health) => void {
-  // The faults of each topology that has not recovered. Empty while its health is unknown.
-  const unrecovered = new Map<string, string | undefined>()
+/** What the log of one topology remembers. */
+export interface LoggedHealth {
+  /** The faults that were last logged, until the cluster has recovered. Empty while its health is unknown. */
+  faults?: string | undefined
+}
 
-  return (topology, health) => {
+interface HealthLogOptions {
+  readonly log: Log
+  readonly logged: LoggedHealth
+  readonly saved: SavedState | undefined
+}
+
+/** Creates the function that takes each verdict on a topology, and logs those that are a change. */
+export function createHealthLog(topology: string, { log, logged, saved }: HealthLogOptions): (health: Health) => void {
+  const key = `faults ${topology}`
+
+  return (health) => {
     const { status, message } = health
-    const key = `faults ${topology}`
-    const before = unrecovered.get(topology) ?? saved?.get(key)
+    const before = logged.faults ?? saved?.get(key)
     if (before === undefined && status !== 'degraded') return
     const faults = { connected: undefined, unknown: '', degraded: describeFaults(health) }[status]
     if (faults === before) return
-    unrecovered.set(topology, faults)
+    logged.faults = faults
     // A healthy cluster leaves no row, which the host would bill at each start of the app.
     saved?.set(key, faults, faults === undefined ? 0 : SAVED_MS)
     if (status === 'degraded') log.warn({ topology, type: 'health_degraded' }, `cluster is degraded: ${faults}`)
