@@ -18,7 +18,7 @@ import type { PackageArchive } from './package-archive.ts'
 import { TEMPLATES } from './templates.ts'
 
 /** The check uses a function that wrangler calls experimental, so this pins the version that the tests use. */
-export const WORKER_PACKAGES = { wrangler: '4.178.0' }
+export const WORKER_PACKAGES = { wrangler: '4.180.0' }
 
 const FREE_PLAN =
   "Cloudflare's free plan allows 100,000 requests a day for each account, which is about ten nodes, counting each worker process and gateway. Beyond that, no new node finds its peers."
