@@ -6,7 +6,7 @@ import { mkdir, mkdtemp, readFile, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { createClient } from '../../clients/typescript/client.ts'
-import { hosts } from '../lab/runtimes/hosts.ts'
+import { missingTools, OLDEST_DENO } from '../peers/javascript/tools.ts'
 import { type Postgres, startPostgres } from '../peers/postgres/postgres.ts'
 import { blocks, PLACEHOLDER } from '../support/documents.ts'
 import { freePort } from '../support/free-ports.ts'
@@ -18,7 +18,6 @@ import { type Installed, run } from './installed.ts'
 const MODULES = join(import.meta.dirname, '../../node_modules')
 const TOKEN = 'the-token-of-this-test'
 const NODE = process.execPath
-const deno = hosts().find(({ name }) => name === 'Deno')
 
 /** Serves the handler that a module exports, as Vercel and Netlify do. */
 function adapterFor(file: string, handler: string): string[] {
@@ -92,7 +91,21 @@ export function describeOtherHosts({ directory, root, missing }: Installed): voi
         },
         { timeoutMs: 60_000 },
       )
-      for (const file of ['/openapi.json', '/status.css']) assert.equal((await fetch(one.url + file)).status, 200, file)
+      const headers = { authorization: `Bearer ${TOKEN}` }
+      const renewal = { method: 'PUT', body: '{"id":"1"}' }
+      const member = `/v1/topologies/${topology}/members/app@10.0.0.1`
+      // A body of this size waits in the token's queue.
+      const plan = { method: 'POST', body: '{"self":"app@10.0.0.1","connected":[]}'.padEnd(200_000) }
+      for (const [route, request] of [
+        ['/openapi.json'],
+        ['/status.css'],
+        ['/', { headers }],
+        [member, { ...renewal, headers: { ...headers, prefer: 'return=representation' } }],
+        [`${member}?revision=true`, { ...renewal, headers: { ...headers, accept: 'text/plain' } }],
+        [`/v1/topologies/${topology}/plan`, { ...plan, headers }],
+      ]) {
+        assert.equal((await fetch(one.url + route, request)).status, 200, route)
+      }
       return one
     }
 
@@ -110,7 +123,8 @@ export function describeOtherHosts({ directory, root, missing }: Installed): voi
       await check(t, 'netlify', adapterFor('netlify/functions/rollcall.js', 'exported'), '/rollcall')
     })
 
-    it('has a bundle for Supabase, which runs on Deno', { skip: deno.missing }, async (t) => {
+    // Its runtime is Deno 2.1, which lacks the additions of ES2026.
+    it('has a bundle for Supabase, which runs on its version of Deno', { skip: missingTools() }, async (t) => {
       const commands = blocks(page, 'sh').find((text) => text.includes('supabase functions deploy'))
       const local = commands.replace(/^npx supabase .*/m, '').replace('npx esbuild', join(MODULES, '.bin/esbuild'))
       await run(['sh', '-ec', local], { cwd, bin: dirname(NODE) })
@@ -122,7 +136,7 @@ export function describeOtherHosts({ directory, root, missing }: Installed): voi
         '--no-config',
         `--import-map=${functionPath}/deno.json`,
       ]
-      await check(t, 'supabase', [deno.program, 'run', ...flags, `${functionPath}/index.ts`], '/rollcall')
+      await check(t, 'supabase', [OLDEST_DENO, 'run', ...flags, `${functionPath}/index.ts`], '/rollcall')
     })
   })
 }

@@ -4,6 +4,9 @@ import { join } from 'node:path'
 /** The packages of this directory's package.json. */
 export const MODULES = join(import.meta.dirname, 'node_modules')
 
+/** The version of Deno that Supabase's runtime is built on. */
+export const OLDEST_DENO = join(MODULES, `deno-${process.arch}-oldest/deno`)
+
 /** The path of one of their commands. */
 export function toolOf(name: string): string {
   return join(MODULES, '.bin', name)
