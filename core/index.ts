@@ -14,10 +14,10 @@ export type { MeshShape } from './model/mesh-shape.ts'
 export { basenameOf, hostOf, isNodeName, type NodeName, nodeName } from './model/node-name.ts'
 export type { Plan, PlanEvent, PlanInput, PlanTopology } from './plan/types.ts'
 export { defaultPolicy, type Policy } from './model/policy.ts'
-export { revisionOf } from './api/revision.ts'
+export { revisionOf } from './protocol/revision.ts'
 export { emptyState, type State } from './plan/state.ts'
 export { parseState } from './plan/state-schema.ts'
-export type { MembersDocument } from './api/documents.ts'
+export type { MembersDocument } from './protocol/documents.ts'
 
 /**
  * Computes which nodes to connect to and which to disconnect from, with a reason for each. Pure: the same input gives the same output.

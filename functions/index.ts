@@ -2,9 +2,9 @@
 //
 // The discovery function queries the sources on behalf of many nodes, and can keep a registry where nodes register themselves. api/ has the routes,
 // http/ authentication and the formats, cache/ the cached source responses, registry/ and stores/ the leases. node.ts, lambda-host.ts and
-// worker-host.ts put these together for one platform each, and library/ for a program's own host.
-export { createApp, createMinimalApp, createReadOnlyApp } from './library/app.ts'
-export type { DiscoveryApp } from './library/discovery-app.ts'
+// worker-host.ts put these together for one platform each, and hosts/library/ for a program's own host.
+export { createApp, createMinimalApp, createReadOnlyApp } from './hosts/library/app.ts'
+export type { DiscoveryApp } from './hosts/library/discovery-app.ts'
 export type { AppOptions, Route, RouteCaller } from './api/app-options.ts'
 export { createTopologyCache, type TopologyCache, type TopologyCacheOptions } from './cache/topology-cache.ts'
 export { type Bindings, type Owner } from './api/context.ts'
@@ -26,7 +26,7 @@ export {
 } from '../clients/typescript/index.ts'
 export type { Clock } from '../runtime/clock.ts'
 export { createConsoleLog } from '../runtime/console-log.ts'
-export { description, pageRoutes, readiness } from './routes/host-routes.ts'
+export { description, pageRoutes, readiness } from './hosts/host-routes.ts'
 export type { MembersSnapshot } from './cache/snapshot.ts'
 export { portableSources } from '../sources/portable.ts'
 export { observe, type Source, type SourceContext } from '../sources/source.ts'

@@ -1,7 +1,7 @@
 // The package entry `rollcall/functions/node`: the function as an HTTP server on Node, Bun or Deno.
-import { type Served, type ServeOptions, startServer } from './server/server.ts'
+import { type Served, type ServeOptions, startServer } from './hosts/node/server.ts'
 
-export type { Served, ServeOptions } from './server/server.ts'
+export type { Served, ServeOptions } from './hosts/node/server.ts'
 
 /**
  * Starts an HTTP server for the function. Throws `auth_not_configured`, `config`, `port_in_use` or `listen`, and for the file of a registry

@@ -3,13 +3,13 @@ import type { Hono } from 'hono'
 import { RollcallError } from '../core/common/error.ts'
 import type { Bindings } from './api/context.ts'
 import { buildEdgeApp, createEdgeApp, type EdgeOptions, type Env } from './hosts/edge-app.ts'
-import { edgeSources } from './hosts/edge-sources.ts'
-import { type ObjectNamespace, ownerOf, shareConfig } from './hosts/durable-object.ts'
+import { edgeSources } from './hosts/cloudflare/edge-sources.ts'
+import { type ObjectNamespace, ownerOf, shareConfig } from './hosts/cloudflare/durable-object.ts'
 import { createPlainHttpGuard } from './http/plain-http.ts'
-import { statusPage } from './routes/status-page.ts'
-import { warmUp } from './hosts/warm-up.ts'
+import { statusPage } from './page/status-page.ts'
+import { warmUp } from './hosts/cloudflare/warm-up.ts'
 
-export { RegistryObject } from './hosts/durable-object.ts'
+export { RegistryObject } from './hosts/cloudflare/durable-object.ts'
 
 /** The default export of a Cloudflare Worker. */
 export interface Worker {

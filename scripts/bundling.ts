@@ -6,7 +6,7 @@ import type { BuildOptions, Plugin } from 'esbuild'
 import { RULES } from '../cli/config/schema-rules.ts'
 import { SOURCES } from '../cli/config/sources.ts'
 import { TEMPLATES } from '../cli/init/templates.ts'
-import { NAMING_SCRIPT } from '../cli/shared/naming-script.ts'
+import { NAMING_SCRIPT } from '../cli/project/naming-script.ts'
 import { nodeModules } from '../infra/aws/node-modules.ts'
 
 export { assertRunnableBundle, shareChunk } from '../infra/aws/node-modules.ts'
@@ -20,7 +20,7 @@ const root = join(import.meta.dirname, '..')
 const manifests: Plugin = {
   name: 'manifests',
   setup(bundler) {
-    bundler.onLoad({ filter: /[/\\]cli[/\\]shared[/\\]naming-script\.ts$/ }, () => ({
+    bundler.onLoad({ filter: /[/\\]cli[/\\]project[/\\]naming-script\.ts$/ }, () => ({
       contents: `export const NAMING_SCRIPT = ${JSON.stringify(NAMING_SCRIPT)}`,
     }))
     // Compression shrinks the templates to a third, and keeps tools from mistaking their imports for the bundle's own.

@@ -1,7 +1,7 @@
 // Generates functions/public, the static assets of a Worker. Generating them ahead of time keeps the schema generator out of every bundle.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { openapiDocument } from '../functions/api/openapi.ts'
+import { openapiDocument } from '../functions/openapi/document.ts'
 import { ASSETS } from '../runtime/page/assets.ts'
 
 const directory = join(import.meta.dirname, '../functions/public')

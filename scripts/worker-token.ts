@@ -2,9 +2,9 @@
 // Makes the token of the Worker in wrangler.toml. Its hash goes into .dev.vars, which `wrangler dev` reads, and which
 // `wrangler deploy --secrets-file` uploads. The token itself is only printed.
 import { existsSync, writeFileSync } from 'node:fs'
-import { readTextFile } from '../cli/shared/function-project.ts'
-import { newToken } from '../cli/shared/new-token.ts'
-import { printLines } from '../cli/shared/print.ts'
+import { readTextFile } from '../cli/project/function-project.ts'
+import { newToken } from '../cli/project/new-token.ts'
+import { printLines } from '../cli/terminal/print.ts'
 
 const FILE = '.dev.vars'
 const SECRET = 'ROLLCALL_TOKEN_SHA256'

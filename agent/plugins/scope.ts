@@ -1,6 +1,7 @@
 // A plugin's code goes on running between its calls: in timers, in the listeners of its sockets, in promises that it does not await. An error there
 // reaches no caller. So all of a plugin's code runs in an asynchronous context, which those callbacks inherit, and the handler of an uncaught error can
-// ask whose it is. Only the command installs such a handler (cli/shared/own-process.ts). A program that embeds an agent keeps its own.
+// ask whose it is. Only the command installs such a handler (cli/terminal/own-process.ts). A program that embeds an
+// agent keeps its own.
 import { AsyncLocalStorage } from 'node:async_hooks'
 
 /** The asynchronous context of one configured plugin. */

@@ -1,8 +1,8 @@
 // `rollcall acknowledge`: tells a discovery function that its lost nodes are gone permanently.
 import { listNames } from '../../core/common/excerpt.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import { acknowledgeLosses, type FunctionTarget, parseFunctionUrl, readHealths } from '../shared/function-health.ts'
-import { printLines } from '../shared/print.ts'
+import { acknowledgeLosses, type FunctionTarget, parseFunctionUrl, readHealths } from '../remote/function-health.ts'
+import { printLines } from '../terminal/print.ts'
 
 /** Ends the losses of one topology. Throws `usage` if several have some, and the URL does not choose one. */
 export async function acknowledge(options: { url?: string }): Promise<number> {

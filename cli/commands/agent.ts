@@ -2,11 +2,11 @@
 import { setFlagsFromString } from 'node:v8'
 import { assembleAgent } from '../../agent/agent.ts'
 import { VERSION } from '../../runtime/version.ts'
-import { openConfigFile } from '../shared/config-file.ts'
-import { findControl } from '../shared/find-control.ts'
-import { reloadAtHangup } from '../shared/hangup.ts'
-import type { CommonOptions } from '../shared/load-config.ts'
-import { untilSignal } from '../shared/own-process.ts'
+import { openConfigFile } from '../project/config-file.ts'
+import { findControl } from '../remote/find-control.ts'
+import { reloadAtHangup } from '../terminal/hangup.ts'
+import type { CommonOptions } from '../project/load-config.ts'
+import { untilSignal } from '../terminal/own-process.ts'
 
 const NO_CONTROL =
   'cannot create a private directory for the control socket, so rollcall leave cannot reach this agent; set agent.control'

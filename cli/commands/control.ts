@@ -14,11 +14,11 @@ import {
 import type { Discovery } from '../../agent/run/discover.ts'
 import { createLog } from '../../agent/run/log.ts'
 import { readStateFile } from '../../agent/run/state-file.ts'
-import { findControl } from '../shared/find-control.ts'
-import type { CommonOptions } from '../shared/load-config.ts'
-import { locateAgent } from '../shared/locate-agent.ts'
-import { printJson, printLines, printWarning } from '../shared/print.ts'
-import { type AgentLocation, localAddress } from '../shared/running-agent.ts'
+import { findControl } from '../remote/find-control.ts'
+import type { CommonOptions } from '../project/load-config.ts'
+import { locateAgent } from '../remote/locate-agent.ts'
+import { printJson, printLines, printWarning } from '../terminal/print.ts'
+import { type AgentLocation, localAddress } from '../remote/running-agent.ts'
 
 /** Makes the running agent query its sources now, and dial the peers that are due. Prints the connections and the failures. Returns 1 if anything failed. */
 export async function discover(options: CommonOptions): Promise<number> {

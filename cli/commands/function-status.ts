@@ -1,11 +1,11 @@
 // `rollcall status --url`: prints the health that a discovery function derives from its nodes' reports.
-import type { HealthDocument } from '../../core/api/verdict-documents.ts'
+import type { HealthDocument } from '../../core/protocol/verdict-documents.ts'
 import { formatHostPort } from '../../core/common/host-port.ts'
 import { MEMBER_STATUSES } from '../../core/health/health.ts'
 import { describeDuration } from '../../core/schema/duration.ts'
 import { inAddressOrder } from '../../runtime/page/order.ts'
-import { type Expectation, parseFunctionUrl, readHealths } from '../shared/function-health.ts'
-import { printJson, printLines } from '../shared/print.ts'
+import { type Expectation, parseFunctionUrl, readHealths } from '../remote/function-health.ts'
+import { printJson, printLines } from '../terminal/print.ts'
 
 type MemberHealth = HealthDocument['members'][number]
 

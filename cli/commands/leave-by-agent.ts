@@ -6,7 +6,7 @@ import { controlPathOf } from '../../core/config/control-path.ts'
 import { interpolate } from '../../core/config/text/interpolation.ts'
 import { sendCommand } from '../../agent/server/control-client.ts'
 import { findConfig } from '../../agent/config/find.ts'
-import { printError, printWarning } from '../shared/print.ts'
+import { printError, printWarning } from '../terminal/print.ts'
 
 interface LeaveOptions {
   readonly config: string

@@ -7,11 +7,11 @@ import { type CommandResult, isAgentListening, sendCommand } from '../../agent/s
 import { describeLeave } from '../../agent/state/leave.ts'
 import { reachOf } from '../../agent/state/reach.ts'
 import { queryLinks } from '../doctor/node.ts'
-import { findControl } from '../shared/find-control.ts'
-import { type CommonOptions, loadAgentConfig, refuseMember } from '../shared/load-config.ts'
-import { locateAgent } from '../shared/locate-agent.ts'
-import { printWarning } from '../shared/print.ts'
-import { localAddress } from '../shared/running-agent.ts'
+import { findControl } from '../remote/find-control.ts'
+import { type CommonOptions, loadAgentConfig, refuseMember } from '../project/load-config.ts'
+import { locateAgent } from '../remote/locate-agent.ts'
+import { printWarning } from '../terminal/print.ts'
+import { localAddress } from '../remote/running-agent.ts'
 
 /**
  * Disconnects this node gracefully. If an agent is running, it has to do this, or it would reconnect the node. Otherwise the command does it itself.

@@ -6,9 +6,9 @@ import { type Member, type Observation, withNotices } from '../../core/model/mem
 import { isErlangName } from '../../core/model/node-name.ts'
 import type { Notice } from '../../core/model/notice.ts'
 import { parseConfigForSources } from '../../agent/config/read.ts'
-import { querySources } from '../shared/query-sources.ts'
-import { type CommonOptions, chooseTopology, loadConfig } from '../shared/load-config.ts'
-import { printJson, printLines } from '../shared/print.ts'
+import { querySources } from '../remote/query-sources.ts'
+import { type CommonOptions, chooseTopology, loadConfig } from '../project/load-config.ts'
+import { printJson, printLines } from '../terminal/print.ts'
 
 /**
  * Queries each source of a topology once and prints the observations. Returns 1 if a source failed, and 3 if all sources responded but

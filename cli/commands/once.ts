@@ -1,6 +1,6 @@
 import { runRound } from '../../agent/once.ts'
 import { recordErrors } from '../../agent/run/round-errors.ts'
-import { type CommonOptions, loadAgentConfig, refuseMember } from '../shared/load-config.ts'
+import { type CommonOptions, loadAgentConfig, refuseMember } from '../project/load-config.ts'
 
 /** Runs one round, and writes the state. Throws `not_formed` if the cluster is not formed, or an error was logged. */
 export async function once(options: CommonOptions & { state?: string }): Promise<number> {

@@ -19,12 +19,12 @@ import {
   withoutDials,
   writeState,
 } from '../../agent/run/state-file.ts'
-import { queryTopologies } from '../shared/query-sources.ts'
+import { queryTopologies } from '../remote/query-sources.ts'
 import { describePlan } from './describe-plan.ts'
 import { queryNodes, type KnownLinks } from './known-links.ts'
 import { queryAgent, withAgentSteps } from './running-plan.ts'
-import { type CommonOptions, chooseTopology, loadNodeConfig } from '../shared/load-config.ts'
-import { printJson, printLines } from '../shared/print.ts'
+import { type CommonOptions, chooseTopology, loadNodeConfig } from '../project/load-config.ts'
+import { printJson, printLines } from '../terminal/print.ts'
 
 interface PlanOptions extends CommonOptions {
   connected?: string

@@ -5,7 +5,7 @@ import type { AgentPlan } from '../../agent/state/agent-plan.ts'
 import { type PeerReport, peersAt, peersOf, type Roster } from '../../agent/state/peers.ts'
 import { reachOf } from '../../agent/state/reach.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
-import { type AgentLocation, readReport, readStatus } from '../shared/running-agent.ts'
+import { type AgentLocation, readReport, readStatus } from '../remote/running-agent.ts'
 import type { KnownLinks } from './known-links.ts'
 
 /** The last plan of the running agent, and its view of each peer. */

@@ -1,4 +1,4 @@
-// `rollcall serve`: runs the discovery function of functions/server/ as a process.
+// `rollcall serve`: runs the discovery function of functions/hosts/node/ as a process.
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
@@ -6,14 +6,14 @@ import { parseWholeConfig } from '../../agent/config/read.ts'
 import { createLog } from '../../agent/run/log.ts'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import type { Config } from '../../core/config/config.ts'
-import { type ReloadableServer, startServer } from '../../functions/server/server.ts'
+import { type ReloadableServer, startServer } from '../../functions/hosts/node/server.ts'
 import type { Log, LogLevel } from '../../runtime/log.ts'
-import { batchedStderr } from '../shared/batched-stderr.ts'
-import { reloadAtHangup } from '../shared/hangup.ts'
-import { type CommonOptions, logLevelOf } from '../shared/load-config.ts'
-import { ownCommand } from '../shared/own-command.ts'
-import { untilSignal } from '../shared/own-process.ts'
-import { describeConfigElsewhere, readCommandConfig } from '../shared/read-config.ts'
+import { batchedStderr } from '../terminal/batched-stderr.ts'
+import { reloadAtHangup } from '../terminal/hangup.ts'
+import { type CommonOptions, logLevelOf } from '../project/load-config.ts'
+import { ownCommand } from '../terminal/own-command.ts'
+import { untilSignal } from '../terminal/own-process.ts'
+import { describeConfigElsewhere, readCommandConfig } from '../project/read-config.ts'
 
 type MinLevel = Config['log']['level']
 

@@ -12,8 +12,8 @@ import { configError, valueAt } from '../../core/schema/errors.ts'
 import { awsSources } from '../../core/sources/aws-sources.ts'
 import { functionPart, requireMap } from '../deploy/function-config.ts'
 import { lambdaErrors } from '../deploy/lambda-limits.ts'
-import { isFunctionConfig, sourceKindsOf } from '../shared/function-config.ts'
-import type { FunctionHost } from '../shared/function-project.ts'
+import { isFunctionConfig, sourceKindsOf } from '../project/function-config.ts'
+import type { FunctionHost } from '../project/function-project.ts'
 import { literalSecretErrors, literalSecretWarnings } from '../deploy/literal-secrets.ts'
 
 /** What runs a config. `scheduled` is a controller on Lambda, and `serverless` a function on Lambda or Workers. */

@@ -5,7 +5,7 @@ import { configSchema } from '../../core/config/config.ts'
 import type { JsonSchema } from '../../core/schema/editor-rules.ts'
 import { RULES } from './schema-rules.ts'
 import { TEXTS } from './schema-texts.ts'
-import { printJson } from '../shared/print.ts'
+import { printJson } from '../terminal/print.ts'
 
 /** Prints the JSON Schema of the config. */
 export async function schema(): Promise<number> {

@@ -14,7 +14,7 @@ import { countConnected, rosterOf } from '../../agent/state/peers.ts'
 import { roleOf } from '../../agent/state/role.ts'
 import { CONFIG_CHANGED, describeRemoval, describeUnexpectedNodes } from '../../agent/status/sentences.ts'
 import type { AgentStatus } from '../../agent/status/status.ts'
-import { isStaleSocket } from '../shared/running-agent.ts'
+import { isStaleSocket } from '../remote/running-agent.ts'
 import { attempt, type CheckContext, type CheckResult, failed, passed, warned, failedWith } from './check.ts'
 import { describeFlapping } from './disconnects.ts'
 

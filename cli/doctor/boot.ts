@@ -13,7 +13,7 @@ import {
   readHandshakeRules,
   runPreflight,
 } from '../../agent/distributions/erlang/preflight.ts'
-import { bootFlags, extendSyncNodes } from '../shared/boot-flags.ts'
+import { bootFlags, extendSyncNodes } from '../project/boot-flags.ts'
 import { type CheckResult, passed, warned } from './check.ts'
 
 /** What a node does at boot. */

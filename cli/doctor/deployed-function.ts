@@ -1,8 +1,8 @@
 // The `function` checks of doctor: the health that a deployed discovery function reports. They give only warnings,
 // because the exit code of doctor is about the config, and a script may run it before the first deployment.
-import type { HealthDocument } from '../../core/api/verdict-documents.ts'
+import type { HealthDocument } from '../../core/protocol/verdict-documents.ts'
 import { RollcallError } from '../../core/common/error.ts'
-import { parseFunctionUrl, readHealths } from '../shared/function-health.ts'
+import { parseFunctionUrl, readHealths } from '../remote/function-health.ts'
 import { type CheckResult, passed, warned } from './check.ts'
 
 const MAX_REASONS = 10

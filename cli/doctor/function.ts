@@ -1,11 +1,11 @@
 // The checks of doctor beside the config of a discovery function. It has no node and no cookie, so only the config and
 // the sources can be checked from here.
 import { type Findings, listFindings } from '../config/findings.ts'
-import { sourceKindsOf } from '../shared/function-config.ts'
-import { hostOfConfig } from '../shared/function-project.ts'
-import { type CommonOptions, loadConfig } from '../shared/load-config.ts'
-import { queryTopologies } from '../shared/query-sources.ts'
-import { findOverride } from '../shared/read-config.ts'
+import { sourceKindsOf } from '../project/function-config.ts'
+import { hostOfConfig } from '../project/function-project.ts'
+import { type CommonOptions, loadConfig } from '../project/load-config.ts'
+import { queryTopologies } from '../remote/query-sources.ts'
+import { findOverride } from '../project/read-config.ts'
 import { attempt, type CheckResult, failed, failedWith, passed, warned } from './check.ts'
 import { describeObservation } from './sources.ts'
 

@@ -8,7 +8,7 @@ import { noticesOf, upstreamErrorOf } from '../../core/model/notice.ts'
 import { CONTAINER_ADVICE } from '../../core/model/outside-hosts.ts'
 import { plan } from '../../core/plan/plan.ts'
 import { ownEntry } from '../../core/plan/state.ts'
-import { queryTopologies } from '../shared/query-sources.ts'
+import { queryTopologies } from '../remote/query-sources.ts'
 import { type CheckContext, type CheckResult, failed, passed, warned, failedWith } from './check.ts'
 
 // These events have no advice of their own, and every finding of doctor needs a next step.

@@ -6,8 +6,8 @@ import { basenameOf, hostOf, isLoopback, type NodeName } from '../../core/model/
 import { EPMD_PORT } from '../../beam/epmd/client.ts'
 import { isLongName } from '../../beam/name-kind.ts'
 import { epmdOf } from '../../agent/distributions/erlang/diagnosis.ts'
-import { NAMING_SCRIPT } from '../shared/naming-script.ts'
-import { shellWord } from '../shared/shell-word.ts'
+import { NAMING_SCRIPT } from '../project/naming-script.ts'
+import { shellWord } from '../terminal/shell-word.ts'
 
 /** How to start a node so that the others can connect to it. */
 export interface StartHelp {

@@ -3,7 +3,7 @@
 // resolves it to its own controller. Any other name comes from a variable, which is expanded when the node starts.
 import type { NodeName } from '../../core/model/node-name.ts'
 import { listNames } from '../../core/common/excerpt.ts'
-import { bootFlags, extendSyncNodes } from '../shared/boot-flags.ts'
+import { bootFlags, extendSyncNodes } from '../project/boot-flags.ts'
 import { exportFlags, VM_ARGS_SRC } from './node-notes.ts'
 import type { ProjectFile } from './project/project-files.ts'
 import type { ReleaseSettings } from './project/release.ts'

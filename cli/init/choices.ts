@@ -1,7 +1,7 @@
 // The setups that `init` offers, and the flags that belong to each.
 import { RollcallError } from '../../core/common/error.ts'
-import { FUNCTION_HOSTS } from '../shared/function-project.ts'
-import { ownCommand } from '../shared/own-command.ts'
+import { FUNCTION_HOSTS } from '../project/function-project.ts'
+import { ownCommand } from '../terminal/own-command.ts'
 
 type Flag = 'namespace' | 'service' | 'names' | 'upgrade' | 'source'
 

@@ -5,8 +5,8 @@ import { fieldsOf } from '../../agent/config/yaml.ts'
 import { PRIVATE_HOSTS } from '../../core/model/allowlist.ts'
 import { listsServices } from '../../core/sources/services.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
-import { newToken } from '../shared/new-token.ts'
-import type { Step } from '../shared/steps.ts'
+import { newToken } from '../project/new-token.ts'
+import type { Step } from '../terminal/steps.ts'
 import { toFlowYaml } from './config-text.ts'
 
 /** A config that a host can run, and what the user has to know about it. */

@@ -3,8 +3,8 @@
 import { formatPath } from '../../core/schema/errors.ts'
 import { withSecretVariables } from '../deploy/literal-secrets.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
-import type { FunctionHost } from '../shared/function-project.ts'
-import type { Step } from '../shared/steps.ts'
+import type { FunctionHost } from '../project/function-project.ts'
+import type { Step } from '../terminal/steps.ts'
 import {
   type DeploymentKind,
   type DeploymentName,

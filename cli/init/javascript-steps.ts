@@ -1,9 +1,9 @@
 // The steps from a deployed discovery function to JavaScript services that find each other.
 import { fieldsOf } from '../../core/common/json.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
-import { parseJsonc } from '../shared/function-project.ts'
-import { shellWord } from '../shared/shell-word.ts'
-import type { Step } from '../shared/steps.ts'
+import { parseJsonc } from '../project/function-project.ts'
+import { shellWord } from '../terminal/shell-word.ts'
+import type { Step } from '../terminal/steps.ts'
 import { hasPort, sourcesOf, topologiesOf } from './function-config.ts'
 import { readApplication } from './project/application.ts'
 import type { ProjectFiles } from './project/project-files.ts'

@@ -2,7 +2,7 @@
 import { stringify } from 'yaml'
 import { OWN_TABLE, readDeployment, readScheduled } from '../deploy/lambda.ts'
 import { functionPart, type RawConfig } from '../deploy/function-config.ts'
-import { CDK_DEPLOY } from '../shared/function-project.ts'
+import { CDK_DEPLOY } from '../project/function-project.ts'
 import { configForHost, functionConfigText, hasOwnAuth, isControllerConfig } from './function-config.ts'
 import { CONFIG } from './output.ts'
 import {

@@ -1,8 +1,8 @@
 // `rollcall init serve`: an npm project that runs the discovery function on any machine with Node.js.
 import { parseWholeConfig } from '../../agent/config/read.ts'
-import { requireServable } from '../../functions/server/reloadable-app.ts'
+import { requireServable } from '../../functions/hosts/node/reloadable-app.ts'
 import { functionPart, variablesOf } from '../deploy/function-config.ts'
-import { DEPLOYMENT_FIELD } from '../shared/function-project.ts'
+import { DEPLOYMENT_FIELD } from '../project/function-project.ts'
 import { configForHost, functionConfigText } from './function-config.ts'
 import {
   alertNotes,

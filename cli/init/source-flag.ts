@@ -8,7 +8,7 @@ import { postgresOptionsSchema } from '../../core/sources/postgres.ts'
 import { listsServices } from '../../core/sources/services.ts'
 import { functionSources } from '../config/findings.ts'
 import type { RawConfig } from '../deploy/function-config.ts'
-import type { FunctionHost } from '../shared/function-project.ts'
+import type { FunctionHost } from '../project/function-project.ts'
 
 /** An entry of `sources`, whose options are not validated yet. */
 export interface Source {

@@ -2,7 +2,7 @@
 // validates rollcall.yaml and converts it to JSON, which wrangler bundles with the Worker.
 import { functionPart, variablesOf } from '../deploy/function-config.ts'
 import { checkWorkerConfig } from '../deploy/worker.ts'
-import { WRANGLER_FILE, wranglerCommand } from '../shared/function-project.ts'
+import { WRANGLER_FILE, wranglerCommand } from '../project/function-project.ts'
 import { configForHost, functionConfigText } from './function-config.ts'
 import {
   type HostOutput,

@@ -2,7 +2,7 @@
 import { lstatSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { RollcallError } from '../../core/common/error.ts'
-import { printLines } from '../shared/print.ts'
+import { printLines } from '../terminal/print.ts'
 import { codeOf } from './project/project-files.ts'
 
 /** A file's path and its content. */

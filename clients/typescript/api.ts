@@ -3,9 +3,9 @@
 import type { DuplicateNotice } from '../../core/health/claimants.ts'
 import type { HealthReport } from '../../core/health/report.ts'
 import type { Member } from '../../core/model/member.ts'
-import { MAX_WAIT_MS } from '../../core/api/limits.ts'
+import { MAX_WAIT_MS } from '../../core/protocol/limits.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
-import { type MembersDocument, registeredDocumentSchema } from '../../core/api/documents.ts'
+import { type MembersDocument, registeredDocumentSchema } from '../../core/protocol/documents.ts'
 import type { HttpResponse } from '../../runtime/http/request.ts'
 import {
   type Caller,

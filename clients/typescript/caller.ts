@@ -1,6 +1,6 @@
 // One call of the discovery function's HTTP API: the token, the retries, and the errors.
 import type * as z from 'zod/mini'
-import { problemSchema } from '../../core/api/documents.ts'
+import { problemSchema } from '../../core/protocol/documents.ts'
 import { backoffMs, spread } from '../../core/common/backoff.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { factOf, firstLine } from '../../core/common/excerpt.ts'

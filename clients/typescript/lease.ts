@@ -2,8 +2,8 @@
 // the node, and is renewed after about a third of the TTL. Invariants: one request is in flight at a time; nothing is renewed after `leave`; and
 // nothing is renewed while another process holds the lease for the same node name, so that the two do not keep replacing each other.
 // A replaced node still sends its report, so that the function knows that both run.
-import type { Claim } from '../../core/api/lease.ts'
-import { MIN_TTL_MS } from '../../core/api/limits.ts'
+import type { Claim } from '../../core/registry/lease.ts'
+import { MIN_TTL_MS } from '../../core/protocol/limits.ts'
 import { describeError } from '../../core/common/error.ts'
 import { type Duplicate, DUPLICATE_ADVICE } from '../../core/health/claimants.ts'
 import type { Notice } from '../../core/model/notice.ts'

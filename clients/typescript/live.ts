@@ -1,9 +1,9 @@
-// The WebSocket of a live service: see core/api/live.ts. It is a `fetch` for the service's renewals, so tokens, errors
-// and retries work as over HTTP. A renewal that the socket does not answer is repeated over HTTP at once.
+// The WebSocket of a live service: see core/protocol/live.ts. It is a `fetch` for the service's renewals, so tokens,
+// errors and retries work as over HTTP. A renewal that the socket does not answer is repeated over HTTP at once.
 //
 // Only a renewal that has succeeded over HTTP opens a socket. So there is no timer to reconnect, and after a restart
 // of the function, the services come back as spread out as their renewals.
-import { LIVE_HEADER, type MessageHead, messageOf, type ProbeResult, splitMessage } from '../../core/api/live.ts'
+import { LIVE_HEADER, type MessageHead, messageOf, type ProbeResult, splitMessage } from '../../core/protocol/live.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { http1Fetch, http1Options } from '../../runtime/http/http1.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'

@@ -1,6 +1,6 @@
 // Reads the members document of a discovery function.
 import * as z from 'zod/mini'
-import { listedMemberSchema, membersDocumentSchema } from '../../core/api/documents.ts'
+import { listedMemberSchema, membersDocumentSchema } from '../../core/protocol/documents.ts'
 import { excerpt, firstLine } from '../../core/common/excerpt.ts'
 import { type Member, mergeMembers } from '../../core/model/member.ts'
 import { notADocument, parsed, type ResponseText } from './caller.ts'

@@ -7,7 +7,7 @@
 // | left     | Its leave notice, and then nothing       |                                                       |
 //
 // The lease keeper (lease.ts) decides when to renew, and peer-feed.ts sends the requests.
-import { MAX_REGISTRATION_BYTES } from '../../core/api/limits.ts'
+import { MAX_REGISTRATION_BYTES } from '../../core/protocol/limits.ts'
 import { describeError, RollcallError } from '../../core/common/error.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Log } from '../../runtime/log.ts'

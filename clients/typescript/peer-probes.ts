@@ -2,7 +2,7 @@
 // or the program suspects the peer after a failed call.
 //
 // Invariant: a probe goes only to an address that this service has had in its own list. The function sends only a name.
-import type { ProbeResult } from '../../core/api/live.ts'
+import type { ProbeResult } from '../../core/protocol/live.ts'
 import { RollcallError } from '../../core/common/error.ts'
 import { memberNamed } from '../../core/model/member.ts'
 import type { Listing } from './api.ts'

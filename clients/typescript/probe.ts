@@ -4,7 +4,7 @@
 // Invariant: a probe sends no byte, and ends each connection in order. To destroy one with unread data would reset it,
 // and that is an `error` event in a server that greets, which ends a process without a handler.
 import type * as Net from 'node:net'
-import type { ProbeResult } from '../../core/api/live.ts'
+import type { ProbeResult } from '../../core/protocol/live.ts'
 import type { HostPort } from '../../core/common/host-port.ts'
 import { backgroundClock, type Clock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'

@@ -1,5 +1,6 @@
-// Tells whether this process is a worker of node:cluster, which PM2's cluster mode also uses. core/api/workers.ts has
-// the rules for such workers. The client runs on any runtime, so Node's modules are looked up here, and not imported.
+// Tells whether this process is a worker of node:cluster, which PM2's cluster mode also uses. core/registry/workers.ts
+// has the rules for such workers. The client runs on any runtime, so Node's modules are looked up here, and not
+// imported.
 import { hash64 } from '../../core/common/hash.ts'
 import type { HostPort } from '../../core/common/host-port.ts'
 

@@ -1,4 +1,5 @@
-// The options of the `function` source, which queries a deployed discovery function. core/api/documents.ts has the schemas of its responses.
+// The options of the `function` source, which queries a deployed discovery function. core/protocol/documents.ts has the
+// schemas of its responses.
 import * as z from 'zod/mini'
 import { ownMetaSchema } from '../model/member-schema.ts'
 import { durationFrom } from '../schema/duration.ts'

@@ -1,6 +1,6 @@
 // What an app keeps outside its memory, on a host that restarts it between requests, as Cloudflare does with an idle
 // Durable Object. The leases are not part of it: they have their own store.
-import { digestOf } from '../../core/api/revision.ts'
+import { digestOf } from '../../core/protocol/revision.ts'
 import { hash64 } from '../../core/common/hash.ts'
 import { type CacheContent, createCachedSource } from './cached-source.ts'
 

@@ -3,8 +3,8 @@
 import type { ErrorInfo } from '../../core/common/error.ts'
 import type { Member, Observation } from '../../core/model/member.ts'
 import type { Notice } from '../../core/model/notice.ts'
-import { revisionWith } from '../../core/api/revision.ts'
-import type { MembersDocument } from '../../core/api/documents.ts'
+import { revisionWith } from '../../core/protocol/revision.ts'
+import type { MembersDocument } from '../../core/protocol/documents.ts'
 import { membersText } from '../http/plain-text.ts'
 
 /** The merged responses of a topology's sources, ready for a response. */

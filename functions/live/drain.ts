@@ -3,7 +3,7 @@
 //
 // Invariant: a drain is confirmed only if no process with a lease can still call an address that nobody serves. An
 // open socket is not enough for that, because it may be half-open: the process must have confirmed a revision.
-import type { Claim } from '../../core/api/lease.ts'
+import type { Claim } from '../../core/registry/lease.ts'
 import { formatHostPort } from '../../core/common/host-port.ts'
 import { memberNamed } from '../../core/model/member.ts'
 import type { ChangeLog } from '../cache/change-log.ts'

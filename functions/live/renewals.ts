@@ -1,5 +1,5 @@
 // Serves a renewal that came over a socket through the app's own route, so that every rule of a PUT applies to it.
-import type { MessageHead } from '../../core/api/live.ts'
+import type { MessageHead } from '../../core/protocol/live.ts'
 import type { Reply } from '../http/problem.ts'
 import type { Attachment, SocketBindings } from './host-socket.ts'
 

@@ -7,8 +7,8 @@
 // - That ends as soon as the service renews, or a witness connects.
 // - Only a member that has connected before is a witness. So a firewall, or a port without TCP, proves nothing.
 // - A false hint costs two probes of each witness. At rest, nothing is sent and no timer is set.
-import type { Crash } from '../../core/api/crashes.ts'
-import type { ProbeResult } from '../../core/api/live.ts'
+import type { Crash } from '../../core/registry/crashes.ts'
+import type { ProbeResult } from '../../core/protocol/live.ts'
 import type { Log } from '../../runtime/log.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import type { TopologyCache } from '../cache/topology-cache.ts'

@@ -12,7 +12,7 @@ import {
   outcomeAt,
   type RegistryInstant,
   remainingMs,
-} from '../../core/api/lease.ts'
+} from '../../core/registry/lease.ts'
 import type { SavedState } from '../cache/saved-state.ts'
 
 /** One expired lease, as plain JSON. */

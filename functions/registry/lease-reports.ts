@@ -1,7 +1,7 @@
 // The reports and duplicate names in a registry's leases, so that the health needs no read of its own from the store.
 import { type Duplicate, duplicateOf } from '../../core/health/claimants.ts'
-import { claimantsOf, type Lease } from '../../core/api/lease.ts'
-import { processIdsOf } from '../../core/api/workers.ts'
+import { claimantsOf, type Lease } from '../../core/registry/lease.ts'
+import { processIdsOf } from '../../core/registry/workers.ts'
 import type { KeptReport } from '../../core/health/evidence.ts'
 import { isLate } from '../../core/health/report.ts'
 

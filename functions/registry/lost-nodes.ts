@@ -1,4 +1,4 @@
-// Applies the rules of core/api/losses.ts to a store. It records each confirmed loss in its lease, so that a new
+// Applies the rules of core/registry/losses.ts to a store. It records each confirmed loss in its lease, so that a new
 // instance gives the same verdict at once, and does not log the expiry again.
 import {
   canBeLost,
@@ -8,8 +8,8 @@ import {
   type RegistryInstant,
   remainingMs,
   renewedAt,
-} from '../../core/api/lease.ts'
-import { acknowledged, findLosses, isOpen, type Loss, recordOf } from '../../core/api/losses.ts'
+} from '../../core/registry/lease.ts'
+import { acknowledged, findLosses, isOpen, type Loss, recordOf } from '../../core/registry/losses.ts'
 import { isCronScript } from '../../core/health/claimants.ts'
 import type { OpenLoss } from '../../core/health/registry.ts'
 import type { LeaseStore } from '../stores/store.ts'

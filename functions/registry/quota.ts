@@ -2,7 +2,7 @@
 // the member list, which must fit into one response. A node that has left is still listed for a while, so it counts
 // only toward the size. Each instance counts in memory, so that a registration needs no read of the store, and recounts
 // whenever it lists the leases.
-import type { Lease } from '../../core/api/lease.ts'
+import type { Lease } from '../../core/registry/lease.ts'
 import type { Member } from '../../core/model/member.ts'
 import type { NodeName } from '../../core/model/node-name.ts'
 

@@ -1,7 +1,7 @@
 // Remembers that a registry has refused a node for lack of room. Such a node is not a member, so only this shows it in
 // the health. The refusal is stored as the tombstone of a gateway, because every instance reads that, no list has it,
 // and it expires.
-import { type Lease, type RegistryInstant, remainingMs } from '../../core/api/lease.ts'
+import { type Lease, type RegistryInstant, remainingMs } from '../../core/registry/lease.ts'
 
 /** The name under which the last refusal is stored. No node has it, because the domain is reserved (RFC 2606). */
 export const REFUSAL = 'refusal@registry.invalid'

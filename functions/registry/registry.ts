@@ -1,5 +1,5 @@
 // The registry: a source whose nodes register themselves and hold a lease, which they renew. The rules for leases are pure functions in
-// core/api/ (lease.ts and workers.ts). This file applies them to a store (stores/) and enforces the quota.
+// core/registry/ (lease.ts and workers.ts). This file applies them to a store (stores/) and enforces the quota.
 import { RollcallError } from '../../core/common/error.ts'
 import type { Duplicate, DuplicateNotice } from '../../core/health/claimants.ts'
 import {
@@ -13,9 +13,9 @@ import {
   outcomeAt,
   type RegistryClock,
   type RegistryInstant,
-} from '../../core/api/lease.ts'
-import { type Crash, isSilentSince, type LostSocket, recordCrash } from '../../core/api/crashes.ts'
-import { claimWithWorkers, releaseWithWorkers } from '../../core/api/workers.ts'
+} from '../../core/registry/lease.ts'
+import { type Crash, isSilentSince, type LostSocket, recordCrash } from '../../core/registry/crashes.ts'
+import { claimWithWorkers, releaseWithWorkers } from '../../core/registry/workers.ts'
 import type { KeptReport } from '../../core/health/evidence.ts'
 import type { ExpiredNodes } from '../../core/health/registry.ts'
 import type { Member } from '../../core/model/member.ts'

@@ -1,6 +1,6 @@
 // Remembers whether the last write to a registry's store has failed. Reads may still succeed, as on a full disk or a
 // read-only database, so the list of members would not show it.
-import type { LeaseChange, RegistryClock } from '../../core/api/lease.ts'
+import type { LeaseChange, RegistryClock } from '../../core/registry/lease.ts'
 import { describeError } from '../../core/common/error.ts'
 
 /** What one instance knows about the writes to a store. */

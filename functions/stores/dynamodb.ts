@@ -17,7 +17,7 @@ import {
   type LeaseChange,
   type RegistryClock,
   startClock,
-} from '../../core/api/lease.ts'
+} from '../../core/registry/lease.ts'
 import { withTimeout } from '../../runtime/with-timeout.ts'
 import { type AwsCall, type AwsConfig, createAwsService } from '../../sources/aws/service.ts'
 import { loadDynamodb } from '../../sources/optional/dynamodb.ts'

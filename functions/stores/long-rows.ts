@@ -1,7 +1,7 @@
 // Spares a busy store the row of each renewal. It writes a *long row*, whose lease lasts many TTLs, and keeps the
 // renewals in memory. The stored clock stays within a tenth of a TTL of the last renewal, so after a restart each long
 // row counts as renewed at that time. Invariant: a restart may lengthen a lease by about a TTL, and never shortens one.
-import { type Lease, type RegistryClock, renewedAt } from '../../core/api/lease.ts'
+import { type Lease, type RegistryClock, renewedAt } from '../../core/registry/lease.ts'
 import { isAtRest } from '../../core/health/report.ts'
 
 /** A lease as it is stored. A long row has the TTL that the node was granted in `grantedMs`. */

@@ -1,4 +1,4 @@
-import { isDeletable, type Lease, startClock } from '../../core/api/lease.ts'
+import { isDeletable, type Lease, startClock } from '../../core/registry/lease.ts'
 import type { OpenStore } from './store.ts'
 
 /** Opens a store in the memory of this process. Its leases are lost when the process ends, and other processes cannot see them. */

@@ -4,7 +4,7 @@ import type { Socket } from 'node:net'
 import type { Client, DatabaseError } from 'pg'
 import { RollcallError } from '../../core/common/error.ts'
 import { hash32 } from '../../core/common/hash.ts'
-import { isClockDue, keptMs, type Lease, type LeaseChange, startClock } from '../../core/api/lease.ts'
+import { isClockDue, keptMs, type Lease, type LeaseChange, startClock } from '../../core/registry/lease.ts'
 import { yieldToLoop } from '../../runtime/clock.ts'
 import { isTimedOut, withTimeout } from '../../runtime/with-timeout.ts'
 import { connectPostgres, explain, type PostgresConnection } from '../../sources/postgres/connection.ts'
@@ -98,7 +98,7 @@ export const openPostgresStore: OpenStore = async (given) => {
     ])
     if (changed.length > 0 && isClockDue(stored, clock, ttlMs)) {
       changed.push([CLOCK, JSON.stringify(clock), null])
-      // As `isDeletable` of core/api/lease.ts.
+      // As `isDeletable` of core/registry/lease.ts.
       await client.query(DELETE, [topology, now() - ttlMs - clock.extendedMs])
     }
     const columns = [0, 1, 2].map((column) => changed.map((row) => row[column]))

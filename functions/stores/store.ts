@@ -1,6 +1,7 @@
 // The interface between the registry and its storage. A store only reads and writes leases atomically. What to write is decided by the `decide`
-// callback, so every store follows the same rules (core/api/lease.ts). test/contract/store-contract.ts checks each implementation.
-import type { Lease, LeaseChange, RegistryClock } from '../../core/api/lease.ts'
+// callback, so every store follows the same rules (core/registry/lease.ts). test/contract/store-contract.ts checks each
+// implementation.
+import type { Lease, LeaseChange, RegistryClock } from '../../core/registry/lease.ts'
 import type { RegistryOptions } from '../../core/sources/registry.ts'
 import type { SourceContext } from '../../sources/source.ts'
 

@@ -48,7 +48,7 @@ function degradedMetric(logGroup: LogGroup, stackName: string): Metric {
   return filter.metric()
 }
 
-/** Adds an alarm for each topology whose `alert` is on, on the lines of functions/hosts/lambda-alert.ts. */
+/** Adds an alarm for each topology whose `alert` is on, on the lines of functions/hosts/lambda/alert.ts. */
 function addNotConnectedAlarms(lambda: LambdaFunction, logGroup: LogGroup, { alerts = [] }: Deployment): Alarm[] {
   if (alerts.length === 0) return []
   invokeEveryMinute(lambda)

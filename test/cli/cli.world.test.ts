@@ -365,7 +365,7 @@ describe('rollcall schema and rollcall token', () => {
 })
 
 test('a signal that arrives while a command starts ends it: the process would otherwise run forever', async () => {
-  const module = new URL('../../cli/shared/own-process.ts', import.meta.url).href
+  const module = new URL('../../cli/terminal/own-process.ts', import.meta.url).href
   // The signal comes before the command waits for it, and Node reports it afterwards.
   const program = `
     import { endAtSignal, untilSignal } from ${JSON.stringify(module)}

@@ -3,9 +3,9 @@ import manifest from '../../package.json' with { type: 'json' }
 import { createHash } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
 import { gzipSync } from 'node:zlib'
-import { type MembersDocument, membersDocumentSchema, problemSchema } from '../../core/api/documents.ts'
-import { planDocumentSchema, topologiesDocumentSchema } from '../../core/api/verdict-documents.ts'
-import { revisionOf } from '../../core/api/revision.ts'
+import { type MembersDocument, membersDocumentSchema, problemSchema } from '../../core/protocol/documents.ts'
+import { planDocumentSchema, topologiesDocumentSchema } from '../../core/protocol/verdict-documents.ts'
+import { revisionOf } from '../../core/protocol/revision.ts'
 import openapi from '../../functions/public/openapi.json' with { type: 'json' }
 import { describeRegistry } from './registry-contract.ts'
 import { startUpstream, type Upstream } from '../support/upstream.ts'

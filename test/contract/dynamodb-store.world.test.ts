@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LOSS_MS } from '../../core/api/lease.ts'
+import { LOSS_MS } from '../../core/registry/lease.ts'
 import { openDynamodbStore } from '../../functions/stores/dynamodb.ts'
 import { createTable, CREDENTIALS } from '../peers/aws/dynamodb-table.ts'
 import { startMoto } from '../peers/aws/moto.ts'

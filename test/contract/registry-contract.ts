@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import * as z from 'zod/mini'
-import { membersDocumentSchema, registeredDocumentSchema } from '../../core/api/documents.ts'
-import { planDocumentSchema } from '../../core/api/verdict-documents.ts'
+import { membersDocumentSchema, registeredDocumentSchema } from '../../core/protocol/documents.ts'
+import { planDocumentSchema } from '../../core/protocol/verdict-documents.ts'
 import { type Host, NODE_TOKEN, READER_TOKEN, refusal, TOKEN } from './contract.ts'
 
 // Less than the registry's ttl, and longer than the tests take: a lease that ends changes the revision.

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import type { Observation } from '../../core/model/member.ts'
-import { revisionOf } from '../../core/api/revision.ts'
+import { revisionOf } from '../../core/protocol/revision.ts'
 import { createClient, type Registration } from '../../clients/typescript/index.ts'
 import { itInFullRun } from '../support/suites.ts'
 import { type Instance, MANY_MEMBERS, MAX_MEMBERS, TTL_MS } from './store-instance.ts'

@@ -1,5 +1,5 @@
-import type { Crash } from '../../core/api/crashes.ts'
-import type { Claim } from '../../core/api/lease.ts'
+import type { Crash } from '../../core/registry/crashes.ts'
+import type { Claim } from '../../core/registry/lease.ts'
 import type { StoredReport } from '../../core/health/report.ts'
 import type { Observation } from '../../core/model/member.ts'
 import { parseFunctionConfig, type TopologyConfig } from '../../core/config/function-config.ts'

@@ -1,7 +1,7 @@
-import type { Crash } from '../../core/api/crashes.ts'
-import type { Claim } from '../../core/api/lease.ts'
+import type { Crash } from '../../core/registry/crashes.ts'
+import type { Claim } from '../../core/registry/lease.ts'
 import { describeError } from '../../core/common/error.ts'
-import { createObjectStore, type ObjectStorage, sweep } from '../../functions/stores/durable-object.ts'
+import { createObjectStore, type ObjectStorage, sweep } from '../../functions/stores/single-writer.ts'
 import { createFunction, createInstance, FEW_MEMBERS, type Instance } from './store-instance.ts'
 
 /** A test's call of a store in a Durable Object, as JSON. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { after, describe, it } from 'node:test'
-import { membersDocumentSchema, registeredDocumentSchema } from '../../core/api/documents.ts'
+import { membersDocumentSchema, registeredDocumentSchema } from '../../core/protocol/documents.ts'
 import { describeContract, type Host, refusal } from './contract.ts'
 import { startHarness } from './harness.ts'
 import { startUpstream } from '../support/upstream.ts'

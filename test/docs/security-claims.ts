@@ -24,7 +24,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     {
       text: '4,096 bytes per registration, without its report',
       name: 'MAX_REGISTRATION_BYTES',
-      file: 'core/api/limits.ts',
+      file: 'core/protocol/limits.ts',
       test: 'test/functions/registry/registry.slow.test.ts',
     },
   ],
@@ -41,13 +41,13 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       text: '5,000 requests per second',
       name: 'perSecond',
       file: 'functions/http/rate-limit.ts',
-      test: 'test/functions/api/openapi-limits.slow.test.ts',
+      test: 'test/functions/openapi/limits.slow.test.ts',
     },
     {
       text: '10,000 in a burst',
       name: 'burst',
       file: 'functions/http/rate-limit.ts',
-      test: 'test/functions/api/openapi-limits.slow.test.ts',
+      test: 'test/functions/openapi/limits.slow.test.ts',
     },
   ],
   Registry: [
@@ -70,7 +70,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     {
       text: '256 per lease',
       name: 'MAX_WORKERS',
-      file: 'core/api/workers.ts',
+      file: 'core/registry/workers.ts',
       test: 'test/functions/registry/workers.test.ts',
     },
   ],
@@ -78,7 +78,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     {
       text: '30 s',
       name: 'MAX_WAIT_MS',
-      file: 'core/api/limits.ts',
+      file: 'core/protocol/limits.ts',
       test: 'test/functions/cache/long-poll.test.ts',
     },
   ],
@@ -98,8 +98,8 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     {
       text: '8 MiB unsent, on Node.js',
       name: 'MAX_UNSENT_BYTES',
-      file: 'functions/server/websockets.ts',
-      test: 'test/functions/server/websockets.slow.test.ts',
+      file: 'functions/hosts/node/websockets.ts',
+      test: 'test/functions/hosts/node/websockets.slow.test.ts',
     },
   ],
   'Health report': [

@@ -4,7 +4,7 @@
 // wait. The simulator holds the agent to 15 s on its own clock, and rollcall_recovery_tests.erl the Erlang client.
 // `npm run bench -- recovery --check` times real nodes.
 import assert from 'node:assert/strict'
-import type { HealthDocument } from '../../core/api/verdict-documents.ts'
+import type { HealthDocument } from '../../core/protocol/verdict-documents.ts'
 import { deployLagMs } from '../../core/health/lag.ts'
 import { PENDING_DIALS } from '../peers/erlang/erlang.ts'
 import { until } from '../support/until.ts'

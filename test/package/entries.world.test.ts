@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import manifest from '../../package.json' with { type: 'json' }
-import { membersDocumentSchema } from '../../core/api/documents.ts'
+import { membersDocumentSchema } from '../../core/protocol/documents.ts'
 import type { Host } from '../contract/contract.ts'
 import { openCluster } from '../support/cluster.ts'
 import { blocks, documents } from '../support/documents.ts'

@@ -81,7 +81,7 @@ describe('the packed package', { skip: missing }, () => {
     // The bundle.ts that `init lambda` writes uses these instead of the whole AWS clients.
     const parts = ['cloudmap', 'dynamodb', 'ec2'].map((name) => `dist/sources/bundle-stubs/${name}-client.js`)
     // `createApp` imports this one where a bundler cannot see it.
-    parts.push('dist/functions/library/unbundled.js')
+    parts.push('dist/functions/hosts/library/unbundled.js')
     for (const file of parts) await reached(file, reachable)
     const expected = new Set([...reachable, ...assets, ...others].map(moduleOf))
     const files = (await filesOf()).filter((file) => !/^(docs|clients|examples|infra)\/|\.md$/.test(file))

@@ -1,6 +1,6 @@
 // A discovery function for the browser tests, with two topologies of JavaScript services on a clock of the test.
 import { getRequestListener } from '@hono/node-server'
-import { pageRoutes } from '../../functions/routes/host-routes.ts'
+import { pageRoutes } from '../../functions/hosts/host-routes.ts'
 import { setUp } from '../functions/registry/registry-app.ts'
 import { serveLoopback } from '../support/loopback.ts'
 import { topologiesOf } from '../support/scripted.ts'

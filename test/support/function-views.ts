@@ -1,5 +1,5 @@
 // Discovery functions for the tests of the page. A test chooses only which connections are missing.
-import { pageRoutes } from '../../functions/routes/host-routes.ts'
+import { pageRoutes } from '../../functions/hosts/host-routes.ts'
 import { setUp } from '../functions/registry/registry-app.ts'
 import { apart, reportOf, WHOLE, type Wiring } from './reports.ts'
 

@@ -1,4 +1,4 @@
-import { parseToml } from '../../shared/function-project.ts'
+import { parseToml } from '../../project/function-project.ts'
 import type { ProjectFile, ProjectFiles } from './project-files.ts'
 
 /** The app that a fly.toml describes. */

@@ -1,7 +1,7 @@
 // The bundle.ts of a Lambda project imports the parts of the AWS clients by their path in the package, and its bundling
 // fails if that is not this version's path. The file is the user's, so an upgrade changes nothing else in it.
 import { join } from 'node:path'
-import { type FunctionProject, readTextFile } from '../../shared/function-project.ts'
+import { type FunctionProject, readTextFile } from '../../project/function-project.ts'
 import type { FileEntry } from '../write-files.ts'
 
 const OLD_STUB_DIRECTORY = /\.\.\/aws\/(?=\$\{.+\}-client\.js)/

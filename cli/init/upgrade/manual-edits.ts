@@ -4,9 +4,9 @@ import { existsSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fieldsOf } from '../../../agent/config/yaml.ts'
-import { type FunctionProject, readJsonFile, readTextFile } from '../../shared/function-project.ts'
-import { shellWord } from '../../shared/shell-word.ts'
-import type { Step } from '../../shared/steps.ts'
+import { type FunctionProject, readJsonFile, readTextFile } from '../../project/function-project.ts'
+import { shellWord } from '../../terminal/shell-word.ts'
+import type { Step } from '../../terminal/steps.ts'
 import { section } from '../report.ts'
 import { TEMPLATES } from '../templates.ts'
 import { WORKER_PACKAGES } from '../worker.ts'
@@ -43,9 +43,7 @@ function stackEdits(directory: string, stack: Readonly<Record<string, string>>):
   const [own, latest] = [shellWord(directory), shellWord(copies)]
   return [
     `These files in ${directory} differ from this version's: ${differing.map(([name]) => name).join(', ')}.`,
-    ...section('To see the changes:', [
-      `for file in ${latest}/*; do diff -uN ${own}/"\${file##*/}" "$file"; done`,
-    ]),
+    ...section('To see the changes:', [`for file in ${latest}/*; do diff -uN ${own}/"\${file##*/}" "$file"; done`]),
     ...section('If you have no edits of your own in them, take them all:', [`cp ${latest}/* ${own}`]),
   ]
 }

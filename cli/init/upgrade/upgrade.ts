@@ -18,10 +18,10 @@ import {
   readJsonFile,
   readTextFile,
   targetOf,
-} from '../../shared/function-project.ts'
-import { readCommandConfig } from '../../shared/read-config.ts'
-import { shellWord } from '../../shared/shell-word.ts'
-import { numberSteps, type Step } from '../../shared/steps.ts'
+} from '../../project/function-project.ts'
+import { readCommandConfig } from '../../project/read-config.ts'
+import { shellWord } from '../../terminal/shell-word.ts'
+import { numberSteps, type Step } from '../../terminal/steps.ts'
 import { findExistingName, nameDeployment } from '../deployment-name.ts'
 import { mainDirectory } from '../function-directory.ts'
 import { installStep, isJavaScriptProject } from '../javascript-steps.ts'

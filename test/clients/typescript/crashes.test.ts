@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { buildApp } from '../../../functions/api/app.ts'
-import { statusPage } from '../../../functions/routes/status-page.ts'
+import { statusPage } from '../../../functions/page/status-page.ts'
 import { createMemoryLog } from '../../support/scripted.ts'
 import { openLiveServices, PUSH_MS } from './live-services.ts'
 import { openServices } from './services.ts'

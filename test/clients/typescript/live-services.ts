@@ -2,8 +2,8 @@
 // wire between them is a stand-in: test/contract/live.world.test.ts has real sockets.
 import { buildApp } from '../../../functions/api/app.ts'
 import { createSockets } from '../../../functions/live/sockets.ts'
-import { createObjectStore } from '../../../functions/stores/durable-object.ts'
-import { createStorage } from '../../functions/hosts/object-storage.ts'
+import { createObjectStore } from '../../../functions/stores/single-writer.ts'
+import { createStorage } from '../../functions/hosts/cloudflare/object-storage.ts'
 import { standInForPorts } from './ports.ts'
 import { openServices, seeded } from './services.ts'
 

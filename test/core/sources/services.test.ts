@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { listedMemberSchema } from '../../../core/api/documents.ts'
+import { listedMemberSchema } from '../../../core/protocol/documents.ts'
 import { parseConfig } from '../../../core/config/config.ts'
 import { FAILING } from '../../../core/model/member.ts'
 import { readInstances } from '../../../core/sources/cloudmap.ts'

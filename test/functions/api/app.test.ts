@@ -4,11 +4,11 @@ import { describe, it } from 'node:test'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import * as fc from 'fast-check'
 import { RollcallError } from '../../../core/common/error.ts'
-import { membersDocumentSchema, problemSchema } from '../../../core/api/documents.ts'
-import { planDocumentSchema, topologiesDocumentSchema } from '../../../core/api/verdict-documents.ts'
+import { membersDocumentSchema, problemSchema } from '../../../core/protocol/documents.ts'
+import { planDocumentSchema, topologiesDocumentSchema } from '../../../core/protocol/verdict-documents.ts'
 import type { AppOptions } from '../../../functions/api/app-options.ts'
 import { buildApp, buildReadOnlyApp } from '../../../functions/api/app.ts'
-import { description, readiness } from '../../../functions/routes/host-routes.ts'
+import { description, readiness } from '../../../functions/hosts/host-routes.ts'
 import openapi from '../../../functions/public/openapi.json' with { type: 'json' }
 import {
   complete,

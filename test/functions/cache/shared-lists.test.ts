@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { messageOf, splitMessage } from '../../../core/api/live.ts'
+import { messageOf, splitMessage } from '../../../core/protocol/live.ts'
 import { LONG_ENTRIES, ROUND_MS } from '../../../functions/cache/shared-lists.ts'
 import { createSockets } from '../../../functions/live/sockets.ts'
 import { createManualClock } from '../../support/manual-clock.ts'

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { RollcallError } from '../../../core/common/error.ts'
-import { type MembersDocument, membersDocumentSchema } from '../../../core/api/documents.ts'
+import { type MembersDocument, membersDocumentSchema } from '../../../core/protocol/documents.ts'
 import { createTopologyCache, type TopologyCache } from '../../../functions/cache/topology-cache.ts'
 import {
   complete,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { healthDocumentSchema } from '../../../core/api/verdict-documents.ts'
+import { healthDocumentSchema } from '../../../core/protocol/verdict-documents.ts'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { nodesOf, reportOf } from '../../support/reports.ts'
 import { topologiesOf } from '../../support/scripted.ts'

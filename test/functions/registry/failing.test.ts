@@ -1,7 +1,7 @@
 // A service whose check fails is listed as leaving, but has not left.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { pageRoutes } from '../../../functions/routes/host-routes.ts'
+import { pageRoutes } from '../../../functions/hosts/host-routes.ts'
 import { topologiesOf } from '../../support/scripted.ts'
 import { MEMBERS, refusal, setUp } from './registry-app.ts'
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { membersDocumentSchema, problemSchema } from '../../../core/api/documents.ts'
+import { membersDocumentSchema, problemSchema } from '../../../core/protocol/documents.ts'
 import type { AppOptions } from '../../../functions/api/app-options.ts'
 import { buildApp } from '../../../functions/api/app.ts'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'

@@ -1,9 +1,9 @@
 // The store of a Durable Object on a real SQLite, with a clock that the test moves.
-import { listLeases } from '../../../core/api/lease.ts'
-import { claimWithWorkers } from '../../../core/api/workers.ts'
-import { createObjectStore } from '../../../functions/stores/durable-object.ts'
+import { listLeases } from '../../../core/registry/lease.ts'
+import { claimWithWorkers } from '../../../core/registry/workers.ts'
+import { createObjectStore } from '../../../functions/stores/single-writer.ts'
 import { createClock, createMemoryLog } from '../../support/scripted.ts'
-import { createStorage } from '../hosts/object-storage.ts'
+import { createStorage } from '../hosts/cloudflare/object-storage.ts'
 
 export const TTL_MS = 30_000
 const RENEWAL_MS = 10_000

@@ -1,7 +1,7 @@
 // Timers are mocked, so a read waits for its whole batch unless the test lets time pass.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { startClock } from '../../../core/api/lease.ts'
+import { startClock } from '../../../core/registry/lease.ts'
 import { openDynamodbStore } from '../../../functions/stores/dynamodb.ts'
 import { CLOCK } from '../../../functions/stores/row.ts'
 import { withCredentials } from '../../support/aws-credentials.ts'

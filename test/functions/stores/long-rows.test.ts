@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import * as fc from 'fast-check'
-import { remainingMs } from '../../../core/api/lease.ts'
-import { sweep } from '../../../functions/stores/durable-object.ts'
+import { remainingMs } from '../../../core/registry/lease.ts'
+import { sweep } from '../../../functions/stores/single-writer.ts'
 import { openBusyStore, TTL_MS } from './busy-store.ts'
 
 const NODES = ['a@h', 'b@h', 'c@h', 'd@h']

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { claim, startClock } from '../../../core/api/lease.ts'
-import { claimWithWorkers } from '../../../core/api/workers.ts'
+import { claim, startClock } from '../../../core/registry/lease.ts'
+import { claimWithWorkers } from '../../../core/registry/workers.ts'
 import { createRowReader } from '../../../functions/stores/row.ts'
 import { createMemoryLog } from '../../support/scripted.ts'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { readdir, stat } from 'node:fs/promises'
 import { after, before, it } from 'node:test'
-import { membersDocumentSchema } from '../../../core/api/documents.ts'
+import { membersDocumentSchema } from '../../../core/protocol/documents.ts'
 import { type Running, startCli, temporaryDirectory } from '../../support/cli-process.ts'
 
 const CONFIG = '{ auth: none, topologies: { web: { hosts: any, sources: [{ registry: { ttl: 10m } }] } } }'

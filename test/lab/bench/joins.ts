@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { bootFlags } from '../../../cli/shared/boot-flags.ts'
+import { bootFlags } from '../../../cli/project/boot-flags.ts'
 import { type BuiltRelease, buildRelease, ELIXIR_OTP, type RunningRelease } from '../../peers/elixir/releases.ts'
 import { missingReleases } from '../../support/otp.ts'
 import { type Figure, formatMs, median, type Skipped } from './figure.ts'

@@ -6,7 +6,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { join } from '../../../clients/typescript/index.ts'
-import { messageOf } from '../../../core/api/live.ts'
+import { messageOf } from '../../../core/protocol/live.ts'
 import { TOKEN } from './registry-hosts.ts'
 
 /** What a member is told. `onPeer` is set for an observer. */

@@ -1,5 +1,5 @@
 // Reports what a service's WebSocket carries, so that a test can wait for the witnesses instead of for a time.
-import { splitMessage } from '../../../core/api/live.ts'
+import { splitMessage } from '../../../core/protocol/live.ts'
 import { report } from './reporting.ts'
 
 /**

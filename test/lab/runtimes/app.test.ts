@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { parseConfig } from '../../../core/config/config.ts'
-import { membersDocumentSchema } from '../../../core/api/documents.ts'
+import { membersDocumentSchema } from '../../../core/protocol/documents.ts'
 import { buildApp } from '../../../functions/api/app.ts'
 import { staticSource } from '../../../sources/static.ts'
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { after, before, suite, type TestContext, test } from 'node:test'
-import { bootFlags } from '../../../cli/shared/boot-flags.ts'
+import { bootFlags } from '../../../cli/project/boot-flags.ts'
 import { missingNamespaces } from '../../support/namespaces.ts'
 import { missingReleases } from '../../support/otp.ts'
 import { isFull } from '../../support/suites.ts'

@@ -6,7 +6,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { after, before, suite, test, type TestContext } from 'node:test'
 import { Client } from 'pg'
 import { parseFunctionConfig } from '../../../core/config/function-config.ts'
-import { claim, type Lease, type LeaseChange } from '../../../core/api/lease.ts'
+import { claim, type Lease, type LeaseChange } from '../../../core/registry/lease.ts'
 import type { RegistryOptions } from '../../../core/sources/registry.ts'
 import { openPostgresStore } from '../../../functions/stores/postgres.ts'
 import type { Decide, StoreOptions } from '../../../functions/stores/store.ts'

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { createClient } from '../../../clients/typescript/client.ts'
 import { parseConfig } from '../../../core/index.ts'
-import { createApp } from '../../../functions/library/app.ts'
+import { createApp } from '../../../functions/hosts/library/app.ts'
 import { http1Fetch, http1Options } from '../../../runtime/http/http1.ts'
 import { responds, serveLoopback } from '../../support/loopback.ts'
 
