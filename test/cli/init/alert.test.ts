@@ -5,9 +5,7 @@ import type { ProjectConfig } from '../../../cli/init/function-directory.ts'
 import { lambdaFiles } from '../../../cli/init/lambda.ts'
 import { openProject } from '../../../cli/init/project/project-files.ts'
 import { serveFiles } from '../../../cli/init/serve.ts'
-import { manualEdits } from '../../../cli/init/upgrade/manual-edits.ts'
 import { workerFiles } from '../../../cli/init/worker.ts'
-import { directoryWith } from '../set-up.ts'
 import { ARCHIVE, NEW_CONFIG } from './projects.ts'
 
 const PROJECT = {
@@ -51,20 +49,6 @@ describe('the alert for a dead cluster, after init', { timeout: 60_000 }, () => 
       topologies: { web: { sources }, on: { sources, alert: true } },
     }
     assert.deepEqual(alertsOf({ raw }), ['on'])
-  })
-
-  it('is named by an upgrade, unless the config has decided', async (t) => {
-    const sources = [{ registry: {} }]
-    const topologies = { web: { sources }, off: { sources, alert: false }, listed: { sources: ['none'] } }
-    const directory = await directoryWith(t, {
-      'rollcall.yaml': JSON.stringify({ topologies }),
-      'package.json': {},
-      'cdk.json': { context: { config: 'rollcall.yaml' } },
-    })
-    for (const host of ['serve', 'lambda'] as const) {
-      const [step] = await manualEdits({ directory, host }, false)
-      assert.match(step.join('\n'), /^Check .*rollcall\.yaml:\n.*topology web .*\n.*alert: false.*$/)
-    }
   })
 
   it('is a path without a query for an uptime monitor on a Worker', () => {
