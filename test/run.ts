@@ -1,11 +1,13 @@
 // The runner behind `npm test` and its siblings: node test/run.ts STEP... [--full] [--part PART]
-// It runs the steps in order, and stops at the first that fails.
+// It runs the steps in order, and stops at the first that fails. It ends with their times and the totals.
 import { spawnSync } from 'node:child_process'
-import { globSync } from 'node:fs'
+import { globSync, mkdtempDisposableSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { delimiter, dirname, join, matchesGlob } from 'node:path'
 import { parseArgs } from 'node:util'
 import { pack } from './package/installed.ts'
 import { type Queue, runQueues } from './support/queues.ts'
+import { totals } from './support/reporter.ts'
 import {
   BACKGROUND,
   CPU_BOUND,
@@ -18,6 +20,7 @@ import {
   START_FIRST,
   UNIT_TESTS,
 } from './support/suites.ts'
+import { describeStep, startTiming, TIMES_HEADING } from './support/times.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const UNIT_FILES = ['test/units/*.test.ts', ...OWN_PROCESS]
@@ -106,15 +109,25 @@ if (values.part !== undefined && !Object.hasOwn(PARTS, values.part)) {
   process.exit(2)
 }
 
+const unknown = positionals.find((name) => !Object.hasOwn(STEPS, name))
+if (unknown !== undefined) {
+  console.error(`Unknown step "${unknown}". To run one test file, use: node --test ${unknown}`)
+  process.exit(2)
+}
+
+const records = mkdtempDisposableSync(join(tmpdir(), 'rollcall-times-'))
+process.once('exit', records.remove)
+const times: string[] = []
 for (const name of positionals) {
-  const step = STEPS[name]
-  if (step === undefined) {
-    console.error(`Unknown step "${name}". To run one test file, use: node --test ${name}`)
-    process.exit(2)
-  }
-  if (!(await step())) {
+  process.env.TEST_TIMES = join(records.path, name)
+  const timeOfStep = startTiming(name)
+  const hasPassed = await STEPS[name]()
+  times.push(...describeStep(timeOfStep(), process.env.TEST_TIMES))
+  if (!hasPassed) {
     // process.exit() could truncate the report in a pipe.
     process.exitCode = 1
     break
   }
 }
+console.log(['', TIMES_HEADING, ...times].join('\n'))
+if (totals()) console.log(`\n${totals()}`)

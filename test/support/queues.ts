@@ -14,7 +14,7 @@ export interface Queue {
   readonly imports?: readonly string[]
 }
 
-const COMMON_IMPORTS = ['compile-cache.js', 'whole-output.ts']
+const COMMON_IMPORTS = ['compile-cache.js', 'whole-output.ts', 'time-file.ts']
 
 /**
  * Runs one stage after the other, each with all its queues at once. Prints the report, and resolves with whether every

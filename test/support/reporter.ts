@@ -1,4 +1,5 @@
-// The reporter of `npm test`: a progress line, the failures, why tests were skipped, and the totals. `node --test FILE` lists each test.
+// The reporter of `npm test`: a progress line, the failures, and why tests were skipped.
+// `node --test FILE` lists each test.
 import { relative } from 'node:path'
 import type { TestEvent } from 'node:test/reporters'
 import { inspect } from 'node:util'
@@ -12,12 +13,17 @@ const MAX_OUTPUT = 4_000
 // Each step of a run continues these counts, so the last line has the totals of all.
 const counts = { passed: 0, failed: 0, skipped: 0 }
 
+/** The counts of all steps so far. Undefined if no test has run. */
+export function totals(): string | undefined {
+  const { passed, failed, skipped } = counts
+  return passed + failed + skipped > 0 ? `${passed} passed, ${failed} failed, ${skipped} skipped` : undefined
+}
+
 export default async function* report(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
   const failures: string[] = []
   const skipReasons = new Set<string>()
   const outputs = new Map<string, string>()
   const failedFiles = new Set<string>()
-  const totals = () => `${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`
   const startedAt = Date.now()
   let shownAt = startedAt
 
@@ -43,7 +49,7 @@ export default async function* report(events: AsyncIterable<TestEvent>): AsyncGe
     }
     if (Date.now() - shownAt < PROGRESS_MS) continue
     shownAt = Date.now()
-    yield `${CLEAR_LINE}  ${Math.round((shownAt - startedAt) / 1_000)} s: ${totals()} so far${CLEAR_LINE ? '' : '\n'}`
+    yield `${CLEAR_LINE}  ${Math.round((shownAt - startedAt) / 1_000)} s: ${totals() ?? 'no result'} so far${CLEAR_LINE ? '' : '\n'}`
   }
 
   const printed = [...failedFiles].flatMap((file) =>
@@ -52,7 +58,6 @@ export default async function* report(events: AsyncIterable<TestEvent>): AsyncGe
   const lines = [
     ...Array.from(skipReasons, (reason) => `Skipped: ${reason}`),
     ...(failures.length > 0 ? ['', 'Failures:', ...failures, ...printed] : []),
-    totals(),
   ]
-  yield `${CLEAR_LINE}${lines.join('\n')}\n`
+  yield `${CLEAR_LINE}${lines.map((line) => `${line}\n`).join('')}`
 }

@@ -2,8 +2,9 @@
 // Four groups of similar duration keep two cores busy while a test waits.
 import { globSync } from 'node:fs'
 import { join, sep } from 'node:path'
-import { describe } from 'node:test'
+import { after, before, describe } from 'node:test'
 import { UNIT_TESTS } from '../support/suites.ts'
+import { recordTime, startTiming } from '../support/times.ts'
 
 type Group = 'agent' | 'plugins' | 'core-cli' | 'others'
 
@@ -11,8 +12,15 @@ type Group = 'agent' | 'plugins' | 'core-cli' | 'others'
 export function loadUnitTests(group: Group): void {
   const files = globSync(UNIT_TESTS, { cwd: join(import.meta.dirname, '../..') })
   for (const file of files.toSorted()) {
-    if (groupOf(file) === group) describe(file, async () => void (await import(`../../${file}`)))
+    if (groupOf(file) === group) describe(file, () => load(file))
   }
+}
+
+async function load(file: string): Promise<void> {
+  let timeOfFile
+  before(() => void (timeOfFile = startTiming(file)))
+  await import(`../../${file}`)
+  after(() => recordTime(timeOfFile()))
 }
 
 function groupOf(file: string): Group {
