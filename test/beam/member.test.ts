@@ -20,6 +20,7 @@ import { freePort } from '../support/free-ports.ts'
 import { frame, startFake } from '../support/fake-node.ts'
 import { createFakeLog } from '../support/fakes.ts'
 import { settledHeap } from '../support/settled-heap.ts'
+import { isFull } from '../support/suites.ts'
 import { soon } from '../support/until.ts'
 
 const cookie = 'secret'
@@ -228,9 +229,9 @@ test('a monitor is notified once why a process is gone: it ended, never existed,
   assert.deepEqual(await reasonOf({ node: b.name, name: 'job' }), atom('noconnection'))
 })
 
-test('200 of 200 simultaneous dials end in one connection that both sides use', async (t) => {
+test('simultaneous dials always end in one connection that both sides use', async (t) => {
   const [a, b] = await two(t)
-  for (let round = 0; round < 200; round++) {
+  for (let round = 0; round < (isFull ? 200 : 40); round++) {
     await Promise.all([a.connect(b.name), b.connect(a.name)])
     await Promise.all([link(a, b.name, true), link(b, a.name, true)])
     assert.deepEqual(await Promise.all([a.ping(b.name), b.ping(a.name)]), [true, true], `round ${round}`)

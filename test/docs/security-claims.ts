@@ -63,7 +63,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       text: '10,000 per topology',
       name: 'MAX_LOSSES',
       file: 'functions/registry/lost-nodes.ts',
-      test: 'test/functions/health/losses.test.ts',
+      test: 'test/functions/health/many-losses.slow.test.ts',
     },
   ],
   'Workers of a service': [

@@ -4,6 +4,7 @@ import { join } from '../../../clients/typescript/index.ts'
 import { complete, createMemoryLog, failing } from '../../support/scripted.ts'
 import { buildApp } from '../../../functions/api/app.ts'
 import { authFor } from '../../support/serve-process.ts'
+import { isFull } from '../../support/suites.ts'
 import { OPTIONS, openServices, OUTAGES, seeded, STATIC } from './services.ts'
 
 const RENEWAL_MS = 12_000
@@ -199,11 +200,14 @@ describe('the peers of a service', () => {
     assert.deepEqual(service.requests, Array(60).fill('PUT'))
   })
 
-  for (const [fault, outage] of Object.entries(OUTAGES)) {
+  const OUTAGE_SECONDS = [5, 10, 11, 12, 13, 14, 15, 20, 30, 45, 110, 130]
+  for (const [kind, [fault, outage]] of Object.entries(OUTAGES).entries()) {
+    // In the usual run, the four kinds of outage share the lengths.
+    const lengths = OUTAGE_SECONDS.filter((_, index) => isFull || index % 4 === kind)
     it(`stay through outages of any length in which the function ${fault}`, async (t) => {
       const world = openServices(t, { random: seeded() })
       const services = await world.startAll(1, 2, 3, 4, 5, 6)
-      for (const seconds of [5, 10, 11, 12, 13, 14, 15, 20, 30, 45, 110, 130]) {
+      for (const seconds of lengths) {
         world.outage = outage
         await world.clock.advance(seconds * 1_000)
         world.outage = undefined

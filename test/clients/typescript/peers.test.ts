@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 import { buildApp } from '../../../functions/api/app.ts'
 import { complete, failing } from '../../support/scripted.ts'
 import { authFor } from '../../support/serve-process.ts'
+import { isFull } from '../../support/suites.ts'
 import { listed, openServices, OUTAGES, seeded, STATIC } from './services.ts'
 
 /** A function without a registry, whose source lists services on these ports. */
@@ -178,7 +179,7 @@ describe('peers()', () => {
     await world.startAll(1, 2, 3, 4, 5, 6)
     const reader = world.reader()
     await reader.read()
-    for (const seconds of [10, 12, 14, 15, 20, 30, 45]) {
+    for (const seconds of isFull ? [10, 12, 14, 15, 20, 30, 45] : [12, 15, 45]) {
       world.outage = OUTAGES.refuses
       await reader.follow(seconds)
       world.outage = undefined

@@ -34,7 +34,7 @@ function historyOf(seed: number) {
 }
 
 it('a plan is steady only if later ones decide the same, and every lasting situation becomes steady', () => {
-  for (let seed = 0; seed < (isFull ? 3_000 : 100); seed++) {
+  for (let seed = 0; seed < (isFull ? 3_000 : 20); seed++) {
     const { web, situations } = historyOf(seed)
     const caller = { self: SELF, now: 0, links: [], outcomes: [] }
     let state

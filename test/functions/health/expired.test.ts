@@ -13,14 +13,18 @@ const KINDS = {
   'JavaScript services': () => ({ id: '1', connectionless: true }),
 }
 
-/** A cluster that is connected. */
-async function start(bodyOf = KINDS['Erlang nodes'], web = {}, stores = { memory: openMemoryStore }) {
-  const topologies = topologiesOf({ web: { sources: [{ registry: {} }], ...web } })
+// With this TTL, an hour takes 18 renewals.
+const LONG_TTL_S = 600
+
+/** A cluster that is connected. Its nodes renew every third of the TTL. */
+async function start(bodyOf = KINDS['Erlang nodes'], { ttlS = 30, ...web } = {}, stores = { memory: openMemoryStore }) {
+  const topologies = topologiesOf({ web: { sources: [{ registry: { ttl: `${ttlS}s` } }], ...web } })
+  const stepS = ttlS / 3
   const { app, clock, put } = setUp({ topologies, stores })
 
   async function run(seconds: number, nodes: string[], body = bodyOf): Promise<void> {
-    for (let passed = 0; passed < seconds; passed += 10) {
-      clock.pass(10_000)
+    for (let passed = 0; passed < seconds; passed += stepS) {
+      clock.pass(stepS * 1_000)
       for (const node of nodes) await put(node, body(node, nodes))
     }
   }
@@ -29,8 +33,8 @@ async function start(bodyOf = KINDS['Erlang nodes'], web = {}, stores = { memory
     return healthDocumentSchema.parse(await (await app.request(`/v1/topologies/web/health${query}`)).json())
   }
 
-  await run(60, NODES)
-  return { app, clock, put, run, health }
+  await run(2 * ttlS, NODES)
+  return { topologies, app, clock, put, run, health }
 }
 
 /** A store that keeps its expired leases, as DynamoDB can for days. */
@@ -48,14 +52,14 @@ describe('a node whose lease has expired without a leave', () => {
   for (const [kind, bodyOf] of Object.entries(KINDS)) {
     for (const web of [{}, { groupBy: 'basename' }]) {
       it(`makes the cluster degraded for an hour: ${kind} ${JSON.stringify(web)}`, async () => {
-        const { app, run, health } = await start(bodyOf, web)
-        await run(30 + 3_590, [A, B])
+        const { app, run, health } = await start(bodyOf, { ...web, ttlS: LONG_TTL_S })
+        await run(LONG_TTL_S + 3_400, [A, B])
         const { status, message, reasons, expired, lost } = await health()
         assert.deepEqual([status, reasons[0].code, expired], ['degraded', 'lease_expired', [C]])
-        assert.deepEqual(lost, [{ node: C, ageMs: 3_620_000 }])
+        assert.deepEqual(lost, [{ node: C, ageMs: 4_000_000 }])
         assert.match(message, /^Expired without having left: app@n3\. .* run rollcall acknowledge\.$/)
         assert.equal((await app.request('/v1/topologies/web/health')).status, 424)
-        await run(10, [A, B])
+        await run(200, [A, B])
         const after = await health()
         assert.equal(after.status, 'connected')
         assert.ok(!JSON.stringify(after).includes(C))
@@ -66,9 +70,9 @@ describe('a node whose lease has expired without a leave', () => {
   it('is not named by a new instance that finds the lease long afterwards', async () => {
     let shared
     const open = async (options) => (shared ??= neverDeleting(await openMemoryStore(options)))
-    const { clock, run } = await start(undefined, {}, { memory: open })
-    await run(3_700, [A, B])
-    const { app } = setUp({ stores: { memory: open }, now: clock.now })
+    const { topologies, clock, run } = await start(undefined, { ttlS: LONG_TTL_S }, { memory: open })
+    await run(LONG_TTL_S + 3_800, [A, B])
+    const { app } = setUp({ topologies, stores: { memory: open }, now: clock.now })
     const { status, expired } = await (await app.request('/v1/topologies/web/health')).json()
     assert.deepEqual([status, expired], ['connected', undefined])
   })
@@ -110,8 +114,8 @@ describe('a node that is connected without a lease', () => {
   const withDelisted = (node) => ({ id: '1', report: { ...reportOf(node, [A, B]), delisted: [C] } })
 
   it('is named for as long as its peers report it', async () => {
-    const { run, health } = await start()
-    await run(600, [A, B], withDelisted)
+    const { run, health } = await start(undefined, { ttlS: LONG_TTL_S })
+    await run(2 * LONG_TTL_S, [A, B], withDelisted)
     const loss = await health()
     assert.deepEqual([loss.status, loss.reasons[0].code], ['degraded', 'connected_without_lease'])
     await run(3_600, [A, B], withDelisted)
@@ -123,8 +127,8 @@ describe('a node that is connected without a lease', () => {
   })
 
   it('is named by a report that comes right after another', async () => {
-    const { put, run, health } = await start()
-    await run(3_700, [A, B])
+    const { put, run, health } = await start(undefined, { ttlS: LONG_TTL_S })
+    await run(LONG_TTL_S + 3_800, [A, B])
     await put(A, withDelisted(A))
     assert.deepEqual((await health()).expired, [C])
   })

@@ -1,4 +1,5 @@
-// What ends a loss. Two instances share the store, and each verdict is also asked of one that has just started.
+// How losses reach the store and the health. Two instances share the store, and each verdict is also asked of one that
+// has just started. test/core/registry/losses.test.ts has the rules for a successor.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'
@@ -6,9 +7,8 @@ import { MEMBERS, setUp } from '../registry/registry-app.ts'
 
 const TOPOLOGY = '/v1/topologies/web'
 const MINUTE = 60
-const MAX_LOSSES = 10_000
 
-/** Starts these services, and lets them run for ten minutes. */
+/** Starts these services, and lets them run until the registry is no longer new. */
 async function startCluster(names: string, options = {}) {
   let shared
   const calls = { writes: 0, error: undefined }
@@ -71,7 +71,7 @@ async function startCluster(names: string, options = {}) {
   const acknowledge = async () => await (await first.app.request(`${TOPOLOGY}/lost`, { method: 'DELETE' })).json()
   const stored = async () => (await (await shared).read()).leases
   await start(names)
-  await run(10 * MINUTE)
+  await run(MINUTE)
   return { ...first, run, start, kill, leave, verdict, acknowledge, stored, calls, newInstance }
 }
 
@@ -85,40 +85,6 @@ describe('a loss', () => {
     assert.equal((await stored()).find(({ lost }) => lost).replacedBy, undefined)
   })
 
-  it('ends when the node returns, which replaces no other', async () => {
-    const { kill, start, run, verdict } = await startCluster('abc')
-    kill('bc')
-    await run(MINUTE)
-    assert.equal(await verdict(), 'degraded b c')
-    await start('b')
-    await run(MINUTE)
-    assert.equal(await verdict(), 'degraded c')
-    await start('c')
-    assert.equal(await verdict(), 'connected')
-  })
-
-  it('does not end when a survivor restarts, with or without a leave', async () => {
-    const { kill, leave, start, run, verdict } = await startCluster('abc')
-    kill('c')
-    await run(MINUTE)
-    await leave('a')
-    await start('ab')
-    await run(MINUTE)
-    assert.equal(await verdict(), 'degraded c')
-  })
-
-  it('needs one new member for each node, and a gateway is none', async () => {
-    const { kill, start, run, verdict } = await startCluster('abc')
-    kill('bc')
-    await run(MINUTE)
-    await start('g', { gateway: true, status: 'leaving' })
-    assert.equal(await verdict(), 'degraded b c')
-    await start('x')
-    assert.match(await verdict(), /^degraded [bc]$/)
-    await start('y')
-    assert.equal(await verdict(), 'connected')
-  })
-
   it('ends at once at the instance that registers the successor', async () => {
     const { app, kill, start, run } = await startCluster('ab')
     kill('b')
@@ -126,75 +92,6 @@ describe('a loss', () => {
     assert.equal((await app.request(`${TOPOLOGY}/health`)).status, 424)
     await start('x')
     assert.equal((await app.request(`${TOPOLOGY}/health`)).status, 200)
-  })
-
-  for (const [overlap, expected] of [
-    [0, 'connected'],
-    [290, 'connected'],
-    [310, 'degraded b'],
-  ]) {
-    it(`is ${expected} if the successor has started ${overlap} s before the last renewal`, async () => {
-      const { kill, start, run, verdict } = await startCluster('ab')
-      await run(10)
-      await start('x')
-      await run(overlap)
-      kill('b')
-      await run(MINUTE)
-      assert.equal(await verdict(), expected)
-    })
-  }
-
-  for (const [younger, expected] of [
-    [50, 'degraded x'],
-    [60, 'connected'],
-  ]) {
-    it(`is ${expected} beside a member that is ${younger} s younger`, async () => {
-      const { kill, start, run, verdict } = await startCluster('a')
-      await start('x')
-      await run(younger)
-      await start('y')
-      await run(20)
-      kill('x')
-      await run(MINUTE)
-      assert.equal(await verdict(), expected)
-    })
-  }
-
-  it('does not show in two deploys that start the new nodes first and never leave', async () => {
-    const { kill, start, run, verdict } = await startCluster('abc')
-    for (const [before, after] of ['ax', 'by', 'cz', 'xk', 'yl', 'zm']) {
-      await start(after)
-      await run(10)
-      kill(before)
-      await run(30)
-      assert.equal(await verdict(), 'connected')
-    }
-    kill('m')
-    await run(MINUTE)
-    assert.equal(await verdict(), 'degraded m')
-  })
-
-  it('is not ended by a younger node that has died with it, or has left before', async () => {
-    const { kill, leave, start, run, verdict } = await startCluster('ab')
-    await start('xy')
-    await run(MINUTE)
-    await leave('y')
-    await run(20)
-    kill('bx')
-    await run(40)
-    assert.equal(await verdict(), 'degraded b x')
-  })
-
-  it('is one loss after a crash loop with new names', async () => {
-    const { kill, start, run, verdict } = await startCluster('ab')
-    kill('b')
-    for (const name of 'xyz') {
-      await run(10)
-      await start(name)
-      kill(name)
-    }
-    await run(MINUTE)
-    assert.equal(await verdict(), 'degraded z')
   })
 
   it('does not begin again when the successor leaves, which then replaces no other', async () => {
@@ -233,19 +130,6 @@ describe('a loss', () => {
     await run(5 * MINUTE)
     assert.equal(await verdict(), 'connected')
     assert.deepEqual(await acknowledge(), { acknowledged: [] })
-  })
-
-  it('is none after a scale-down, a drain or the death of a gateway', async () => {
-    const { kill, leave, start, run, verdict } = await startCluster('ab')
-    await start('g', { gateway: true, status: 'leaving' })
-    await start('d', { draining: true, status: 'leaving' })
-    await run(10 * MINUTE)
-    await leave('b')
-    kill('gd')
-    for (let round = 0; round < 10; round++) {
-      await run(10)
-      assert.equal(await verdict(), 'connected')
-    }
   })
 
   it('of a whole cluster is known to a new instance, once another has waited for a ttl', async () => {
@@ -294,24 +178,4 @@ describe('a loss', () => {
     await run(10)
     assert.ok((await stored()).some(({ lost }) => lost))
   })
-})
-
-it('a store keeps only the latest losses of a crash loop', async () => {
-  const store = { current: undefined }
-  const open = async (given) => (store.current = await openMemoryStore(given))
-  const { app, clock, put } = setUp({ stores: { memory: open } })
-  await put('a@h', { id: '1', connectionless: true })
-  for (let index = 0; index <= MAX_LOSSES; index++) {
-    const member = { node: `n${index}@h`, status: 'up', id: '1' }
-    const lease = { member, since: 0, ttlMs: 30_000, expiresAt: clock.now() + index, extendedMs: 0 }
-    await store.current.change(member.node, (_current, stored) => ({ write: { lease, clock: stored } }))
-  }
-  for (let round = 0; round < 8; round++) {
-    clock.pass(10_000)
-    await put('a@h', { id: '1', connectionless: true })
-  }
-  const { leases } = await store.current.read()
-  assert.deepEqual([leases.length, leases.some(({ member }) => member.node === 'n0@h')], [MAX_LOSSES + 1, false])
-  const { lost, expired } = await (await app.request(`${TOPOLOGY}/health`)).json()
-  assert.deepEqual([lost.length, lost[1].node, expired[1]], [1_000, 'n2@h', 'n2@h'])
 })

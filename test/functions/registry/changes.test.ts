@@ -4,6 +4,7 @@ import * as fc from 'fast-check'
 import { createClient } from '../../../clients/typescript/index.ts'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'
 import { openServices } from '../../clients/typescript/services.ts'
+import { isFull } from '../../support/suites.ts'
 import { MEMBERS, setUp } from './registry-app.ts'
 
 const PREFER = { Prefer: 'return=representation' }
@@ -65,7 +66,7 @@ describe('a renewal with its revision', () => {
         assert.deepEqual(since.members, await instances[instance].members())
       }
     })
-    await fc.assert(property, { numRuns: 15, seed: 1 })
+    await fc.assert(property, { numRuns: isFull ? 15 : 4, seed: 1 })
   })
 
   it('is refused by the client if the changes are to another revision', async () => {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import * as fc from 'fast-check'
 import { openMemoryStore } from '../../../functions/stores/memory.ts'
+import { isFull } from '../../support/suites.ts'
 import { MEMBERS, setUp } from './registry-app.ts'
 
 const NODE = 'shop@127.0.1.1'
@@ -109,7 +110,7 @@ describe('two running nodes with one name', () => {
         assert.ok(Math.min(pausedUntil.a, pausedUntil.b) <= clock.now())
       }
     })
-    await fc.assert(property, { seed: 1, numRuns: 50 })
+    await fc.assert(property, { seed: 1, numRuns: isFull ? 50 : 10 })
   })
 
   for (const [history, leaver, other] of [

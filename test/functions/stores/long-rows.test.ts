@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 import * as fc from 'fast-check'
 import { remainingMs } from '../../../core/registry/lease.ts'
 import { sweep } from '../../../functions/stores/single-writer.ts'
+import { isFull } from '../../support/suites.ts'
 import { openBusyStore, TTL_MS } from './busy-store.ts'
 
 const NODES = ['a@h', 'b@h', 'c@h', 'd@h']
@@ -116,6 +117,6 @@ describe('a busy store', () => {
         }
       }
     })
-    await fc.assert(property, { numRuns: 60, seed: 1, endOnFailure: true })
+    await fc.assert(property, { numRuns: isFull ? 60 : 15, seed: 1, endOnFailure: true })
   })
 })

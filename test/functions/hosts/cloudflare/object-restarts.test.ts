@@ -6,9 +6,11 @@ import { createStorage } from './object-storage.ts'
 
 const [A, B] = ['a@10.0.0.1', 'b@10.0.0.2']
 const REGISTRY = { registry: { store: 'durable-object' } }
+// With a renewal every 200 s, an hour takes 18 restarts.
+const LONG_REGISTRY = { registry: { store: 'durable-object', ttl: '10m' } }
 const HTTP = { http: { url: 'https://list.test/', node: '{node}' } }
 
-function setUp(t: TestContext, web: object) {
+function setUp(t: TestContext, web: object, stepS = 10) {
   t.mock.timers.enable({ apis: ['Date'], now: Date.UTC(2026, 0, 1) })
   const logged: string[] = []
   for (const method of ['log', 'warn', 'error', 'info'] as const) {
@@ -31,11 +33,11 @@ function setUp(t: TestContext, web: object) {
     return await (await construct().fetch(request)).json()
   }
 
-  /** Renews the lease of A every 10 s, and returns the revisions. */
+  /** Renews the lease of A at each step, and returns the revisions. */
   async function run(seconds: number, report?: object): Promise<Set<string>> {
     const revisions = new Set<string>()
-    for (let passed = 0; passed < seconds; passed += 10) {
-      t.mock.timers.tick(10_000)
+    for (let passed = 0; passed < seconds; passed += stepS) {
+      t.mock.timers.tick(stepS * 1_000)
       revisions.add((await call('PUT', `members/${A}`, { id: '1', report })).revision)
     }
     return revisions
@@ -113,16 +115,16 @@ describe('a Durable Object that restarts for each request', () => {
   })
 
   it('logs a fault, an expiry and the recovery once each, and keeps no row for them afterwards', async (t) => {
-    const { call, run, count, savedKeys, alarm } = setUp(t, { sources: [REGISTRY] })
+    const { call, run, count, savedKeys, alarm } = setUp(t, { sources: [LONG_REGISTRY] }, 200)
     const alone = { version: '1', connected: 0, expected: 0 }
-    await run(60, alone)
+    await run(1_200, alone)
     const atRest = savedKeys()
     await call('PUT', `members/${B}`, { id: '1' })
-    await run(20, { ...alone, expected: 1, missing: [{ node: B, unexpected: true }] })
-    await run(30, alone)
-    t.mock.timers.tick(10_000)
+    await run(400, { ...alone, expected: 1, missing: [{ node: B, unexpected: true }] })
+    await run(600, alone)
+    t.mock.timers.tick(200_000)
     await alarm()
-    await run(3_700, alone)
+    await run(5_000, alone)
     const texts = [
       'node_registered',
       'cluster is degraded: b@',
@@ -135,12 +137,12 @@ describe('a Durable Object that restarts for each request', () => {
   })
 
   it('names an expired node for an hour', async (t) => {
-    const { call, run } = setUp(t, { sources: [REGISTRY] })
-    await run(60)
+    const { call, run } = setUp(t, { sources: [LONG_REGISTRY] }, 200)
+    await run(1_200)
     await call('PUT', `members/${B}`, { id: '1' })
-    await run(3_620)
+    await run(4_000)
     assert.deepEqual((await call('GET', 'health')).expired, [B])
-    await run(10)
+    await run(200)
     assert.equal((await call('GET', 'health')).expired, undefined)
   })
 
