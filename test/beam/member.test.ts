@@ -4,11 +4,11 @@ import { copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { test, type TestContext } from 'node:test'
+import { test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { dial } from '../../beam/dial.ts'
 import { atom, binary, isAtom, type Term, tuple } from '../../beam/etf/term.ts'
-import { type MemberNode, type MemberOptions, startMember } from '../../beam/member.ts'
+import { startMember } from '../../beam/member.ts'
 import { encodeName, flagsOf } from '../../beam/handshake-message.ts'
 import { createNode } from '../../beam/node.ts'
 import { call } from '../../beam/rpc.ts'
@@ -19,38 +19,9 @@ import { makeCertificates } from '../support/certificates.ts'
 import { freePort } from '../support/free-ports.ts'
 import { frame, startFake } from '../support/fake-node.ts'
 import { createFakeLog } from '../support/fakes.ts'
-import { settledHeap } from '../support/settled-heap.ts'
 import { isFull } from '../support/suites.ts'
 import { soon } from '../support/until.ts'
-
-const cookie = 'secret'
-
-/** Starts members that listen on the same port of different addresses, without epmd. They stop with the test. */
-function cluster(t: TestContext) {
-  const port = freePort()
-  return async (name: string, options: Partial<MemberOptions> = {}): Promise<MemberNode> => {
-    const node = await startMember({ name, cookie, port: await port, ...options })
-    t.after(() => node.stop())
-    return node
-  }
-}
-
-async function two(t: TestContext): Promise<[MemberNode, MemberNode]> {
-  const start = cluster(t)
-  return [await start('a@127.0.0.1'), await start('b@127.0.0.2')]
-}
-
-/** Resolves when `node` has, or no longer has, a connection to `peer`. */
-function link(node: MemberNode, peer: string, up: boolean): Promise<void> {
-  return new Promise((resolve) => {
-    if (node.nodes().includes(peer) === up) return resolve()
-    const off = node.onLink((change) => {
-      if (change.node !== peer || change.up !== up) return
-      off()
-      resolve()
-    })
-  })
-}
+import { cluster, cookie, link, two } from './members.ts'
 
 test('members find each other by name only, and ping in both directions over one connection', async (t) => {
   const [a, b] = await two(t)
@@ -393,53 +364,4 @@ test('IPv6 members connect to each other', async (t) => {
   t.after(() => Promise.all([a.stop(), b.stop()]))
   assert.equal(await a.ping(b.name), true)
   assert.equal(a.servesEpmd, true)
-})
-
-test('50 MB can be sent both ways, and several large messages wait for each other', async (t) => {
-  const [a, b] = await two(t)
-  const large = new Uint8Array(50 * 1024 * 1024).fill(7)
-  b.expose({ echo: { size: (bytes) => (bytes as Uint8Array).length, back: () => large } })
-  const asked = Promise.all(Array.from({ length: 6 }, () => a.rpc(b.name, 'echo', 'size', [large])))
-  const sizes = await soon('six answers', asked)
-  assert.deepEqual(sizes, Array(6).fill(large.length))
-  const back = await a.rpc(b.name, 'echo', 'back', [])
-  assert.ok(back instanceof Uint8Array && back.length === large.length && back.at(-1) === 7)
-})
-
-test('connections to 300 members leave no sockets and no memory behind', async (t) => {
-  const start = cluster(t)
-  // Only a limit for tests that hang: a busy machine needs long for so many connections.
-  const stepTimeoutMs = 120_000
-  const hub = await start('hub@127.0.0.1', { stepTimeoutMs })
-  hub.expose({ hub: { name: () => atom(hub.name) } })
-  const sockets = () => process.getActiveResourcesInfo().filter((kind) => kind.startsWith('TCP')).length
-  async function round(): Promise<void> {
-    const names = Array.from({ length: 300 }, (_, index) => `n${index}@127.1.${index >> 8}.${index & 255}`)
-    const nodes = await Promise.all(names.map((name) => startMember({ name, cookie, port: hub.port, stepTimeoutMs })))
-    try {
-      // With more than 256 pending handshakes, the oldest one would be closed.
-      for (let first = 0; first < nodes.length; first += 200) {
-        await Promise.all(nodes.slice(first, first + 200).map((node) => node.connect(hub.name)))
-      }
-      assert.equal(hub.nodes().length, 300)
-      const responses = await Promise.all(
-        nodes.map((node) => node.rpc(hub.name, 'hub', 'name', [], { timeoutMs: stepTimeoutMs })),
-      )
-      assert.ok(responses.every((response) => isAtom(response, hub.name)))
-      const pings = await Promise.all(hub.nodes().map((name) => hub.ping(name)))
-      assert.ok(pings.every(Boolean))
-    } finally {
-      await Promise.all(nodes.map((node) => node.stop()))
-    }
-    await Promise.all(names.map((name) => link(hub, name, false)))
-  }
-  await round()
-  // Count the sockets after the heap has settled: a destroyed socket is listed until the end of its turn.
-  const [heapBefore, socketsBefore] = [await settledHeap(), sockets()]
-  await round()
-  await round()
-  const grown = (await settledHeap()) - heapBefore
-  assert.equal(sockets(), socketsBefore)
-  // If each connection leaked, this would be about 12 MB.
-  assert.ok(grown < 4 * 1024 * 1024, `${grown} bytes more than after the first round`)
 })

@@ -235,7 +235,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       text: '8 MiB from `exec`',
       name: 'MAX_OUTPUT_BYTES',
       file: 'runtime/run-program.ts',
-      test: 'test/agent/plugins/exec.test.ts',
+      test: 'test/agent/plugins/exec.slow.test.ts',
     },
   ],
   Gossip: [
@@ -329,12 +329,12 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     },
   ],
   'Config file': [
-    { text: '4 MiB', name: 'MAX_BYTES', file: 'agent/config/yaml.ts', test: 'test/agent/config/read.test.ts' },
+    { text: '4 MiB', name: 'MAX_BYTES', file: 'agent/config/yaml.ts', test: 'test/agent/config/read.slow.test.ts' },
     {
       text: '10,000 uses of an anchor',
       name: 'MAX_ALIASES',
       file: 'agent/config/yaml.ts',
-      test: 'test/agent/config/read.test.ts',
+      test: 'test/agent/config/read.slow.test.ts',
     },
   ],
 }
