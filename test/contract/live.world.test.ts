@@ -6,7 +6,7 @@ import { writeFile } from 'node:fs/promises'
 import { request } from 'node:http'
 import { join as joinPath } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { after, describe, it } from 'node:test'
+import { describe, it } from 'node:test'
 import { WebSocket } from 'ws'
 import { join } from '../../clients/typescript/index.ts'
 import { messageOf, splitMessage } from '../../core/protocol/live.ts'
@@ -19,6 +19,7 @@ import { createManualClock } from '../support/manual-clock.ts'
 import { missingCommit, unpackReleased } from '../support/released-source.ts'
 import { createMemoryLog } from '../support/scripted.ts'
 import { authFor } from '../support/serve-process.ts'
+import { isFull } from '../support/suites.ts'
 import { soon, until } from '../support/until.ts'
 
 const HEADERS = { Authorization: `Bearer ${TOKEN}`, Prefer: 'return=representation' }
@@ -88,7 +89,7 @@ for (const kind of HOSTS) {
       assert.deepEqual(first.log.lines, [])
     })
 
-    for (const live of [true, false]) {
+    for (const live of isFull ? [true, false] : [kind === 'serve']) {
       const title = `work beside a service and a gateway of the last release with live: ${live}, through an upgrade`
       // A `join` that fails waits for the manual clock, so without a timeout it would hang the test.
       it(title, { skip: missingCommit(), timeout: 180_000 }, async (t) => {

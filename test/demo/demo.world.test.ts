@@ -4,6 +4,7 @@ import { createClient } from '../../clients/typescript/index.ts'
 import { directoryWith } from '../cli/set-up.ts'
 import { runCli } from '../support/cli-process.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { itInFullRun, itInFullRunOr } from '../support/suites.ts'
 import { until } from '../support/until.ts'
 import { program, STORY, startDemo } from './start-demo.ts'
 
@@ -49,12 +50,12 @@ describe('npm run demo', () => {
     await demo.endsWith(0)
   })
 
-  it('exits with 1 if the nodes do not start', withErlang, async (t) => {
+  itInFullRun('exits with 1 if the nodes do not start', withErlang, async (t) => {
     const demo = await startDemo(t, { env: { ERL_AFLAGS: '-proto_dist missing' } })
     assert.match((await demo.endsWith(1)).stderr, /^ada did not start: exit code 1/)
   })
 
-  it(
+  itInFullRun(
     'waits for Ctrl-C in a terminal, with a status page that has the reports of the nodes',
     withTerminal,
     async (t) => {
@@ -70,15 +71,19 @@ describe('npm run demo', () => {
   )
 
   for (const step of ['preparing the Erlang client', 'starting the discovery function', 'starting 5']) {
-    it(`leaves nothing behind after Ctrl-C while ${step}…`, withTerminal, async (t) => {
-      const demo = await startDemo(t, inTerminal)
-      await demo.says(new RegExp(step))
-      demo.interrupt()
-      await demo.endsWith(0)
-    })
+    itInFullRunOr(step === 'starting 5')(
+      `leaves nothing behind after Ctrl-C while ${step}…`,
+      withTerminal,
+      async (t) => {
+        const demo = await startDemo(t, inTerminal)
+        await demo.says(new RegExp(step))
+        demo.interrupt()
+        await demo.endsWith(0)
+      },
+    )
   }
 
-  it('keeps running after its story with --for, also without a terminal', async (t) => {
+  itInFullRun('keeps running after its story with --for, also without a terminal', async (t) => {
     const demo = await startDemo(t, {}, ['--for', '1h'])
     await demo.says(INVITATION)
     demo.interrupt()

@@ -8,7 +8,7 @@ import { delimiter, join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import manifest from '../../package.json' with { type: 'json' }
 import { createDirectory } from '../support/directory.ts'
-import { isFull } from '../support/suites.ts'
+import { isFull, itInFullRun, itInFullRunOr } from '../support/suites.ts'
 import { until } from '../support/until.ts'
 import { copyClone } from './clone.ts'
 import { run } from './installed.ts'
@@ -63,7 +63,7 @@ for (const { version, bin, missing } of isFull ? promisedNodes() : [oldestNode()
       assert.doesNotMatch(output.stderr, /Installing/)
     })
 
-    it('init builds a package that npm can install, and leaves no build in the clone', async () => {
+    itInFullRun('init builds a package that npm can install, and leaves no build in the clone', async () => {
       const project = join(top, 'project')
       await mkdir(project)
       await run(['node', join(clone, 'scripts/run.js'), join(clone, 'cli/main.ts'), 'init', 'fly'], {
@@ -77,7 +77,7 @@ for (const { version, bin, missing } of isFull ? promisedNodes() : [oldestNode()
       assert.equal(existsSync(join(clone, 'dist')), false)
     })
 
-    it('npm test installs only what the unit tests need, and a build then installs the rest', async () => {
+    itInFullRun('npm test installs only what the unit tests need, and a build then installs the rest', async () => {
       const place = { cwd: join(top, 'tested'), bin }
       await copyClone(place.cwd)
       const installed = () =>
@@ -102,12 +102,15 @@ const unsupported = unsupportedNode()
 
 describe(`a fresh clone on Node ${unsupported.version}`, { skip: unsupported.missing }, () => {
   for (const script of ['demo', 'prepare']) {
-    it(`npm run ${script} names the Node.js that it needs, and installs nothing`, async (t) => {
-      const cwd = await createDirectory(t)
-      await copyClone(cwd)
-      const running = run(['npm', 'run', script], { cwd, bin: unsupported.bin })
-      await assert.rejects(running, /needs Node\.js 26 or later, but this is v20/)
-      assert.equal(existsSync(join(cwd, 'node_modules')), false)
-    })
+    itInFullRunOr(script === 'demo')(
+      `npm run ${script} names the Node.js that it needs, and installs nothing`,
+      async (t) => {
+        const cwd = await createDirectory(t)
+        await copyClone(cwd)
+        const running = run(['npm', 'run', script], { cwd, bin: unsupported.bin })
+        await assert.rejects(running, /needs Node\.js 26 or later, but this is v20/)
+        assert.equal(existsSync(join(cwd, 'node_modules')), false)
+      },
+    )
   }
 })

@@ -7,6 +7,7 @@ import { build } from 'esbuild'
 import { hosts } from '../lab/runtimes/hosts.ts'
 import { missingTools, toolOf } from '../peers/javascript/tools.ts'
 import { startServe } from '../support/serve-process.ts'
+import { itInFullRun, itInFullRunOr } from '../support/suites.ts'
 import { installPackage, run } from './installed.ts'
 import { oldestNode, promisedNodes } from './nodes.ts'
 
@@ -82,19 +83,28 @@ describe('a CommonJS project', { skip: missing || missingTools() || oldestNode()
   })
 
   for (const module of ['commonjs', 'node16']) {
-    it(`compiles with TypeScript 5 and module: ${module}, and runs without require of ES modules`, async () => {
-      const options = ['--strict', '--target', 'es2022', '--esModuleInterop', '--types', 'node', '--module', module]
-      assert.equal(await run(['node', TYPESCRIPT_5, ...options, '--outDir', module, 'typed.ts'], here), '')
-      assert.equal(await run(['node', '--no-experimental-require-module', `${module}/typed.js`], here), 'undefined 1\n')
-    })
+    itInFullRunOr(module === 'commonjs')(
+      `compiles with TypeScript 5 and module: ${module}, and runs without require of ES modules`,
+      async () => {
+        const options = ['--strict', '--target', 'es2022', '--esModuleInterop', '--types', 'node', '--module', module]
+        assert.equal(await run(['node', TYPESCRIPT_5, ...options, '--outDir', module, 'typed.ts'], here), '')
+        assert.equal(
+          await run(['node', '--no-experimental-require-module', `${module}/typed.js`], here),
+          'undefined 1\n',
+        )
+      },
+    )
   }
 
-  it('passes the types of the core to the entries that are only ES modules, with module: nodenext', async () => {
-    const options = ['--strict', '--noEmit', '--types', 'node', '--module', 'nodenext']
-    assert.equal(await run(['node', TYPESCRIPT_5, ...options, 'mixed.ts'], here), '')
-  })
+  itInFullRun(
+    'passes the types of the core to the entries that are only ES modules, with module: nodenext',
+    async () => {
+      const options = ['--strict', '--noEmit', '--types', 'node', '--module', 'nodenext']
+      assert.equal(await run(['node', TYPESCRIPT_5, ...options, 'mixed.ts'], here), '')
+    },
+  )
 
-  it('can export a wrapper of join whose type is inferred, with declarations', async () => {
+  itInFullRun('can export a wrapper of join whose type is inferred, with declarations', async () => {
     const options = ['--strict', '--declaration', '--types', 'node', '--module', 'nodenext', '--outDir', 'declared']
     assert.equal(await run(['node', TYPESCRIPT_5, ...options, 'wrapper.ts'], here), '')
   })
@@ -126,7 +136,7 @@ describe('the tarball', { skip: missing || missingTools() }, () => {
     assert.match(findings.join('\n'), /^1\. \.\/examples\/plugin\/package\.json has an "exports" field.*$/)
   })
 
-  it('has the right types for the core and the client, in every module resolution', async () => {
+  itInFullRun('has the right types for the core and the client, in every module resolution', async () => {
     const attw = [toolOf('attw'), tarball, '--no-definitely-typed', '--entrypoints', ...ENTRIES]
     assert.match(await run(attw, here), /No problems found/)
   })

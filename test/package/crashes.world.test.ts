@@ -12,6 +12,7 @@ import { hosts } from '../lab/runtimes/hosts.ts'
 import { createDirectory } from '../support/directory.ts'
 import { blocks, readDocument } from '../support/documents.ts'
 import { freePort } from '../support/free-ports.ts'
+import { isFull } from '../support/suites.ts'
 import { soon, until } from '../support/until.ts'
 import { installPackage } from './installed.ts'
 
@@ -132,7 +133,8 @@ describe('services from the tarball', { skip: missing || bun.missing || deno.mis
     await writeFile(join(directory, 'plain.mjs'), LISTEN + LINES.replace(', live: true', '') + OBEY)
   })
 
-  for (const kind of HOSTS) {
+  // test/lab/crashes/ has both hosts.
+  for (const kind of isFull ? HOSTS : ['serve']) {
     for (const own of Object.keys(RUNTIMES)) {
       it(`a witness on ${own} confirms a kill and an exit of each runtime, on ${kind}`, async (t) => {
         const cluster = await openCluster(t, kind)

@@ -13,8 +13,8 @@ import { openCluster } from '../support/cluster.ts'
 import { blocks, documents } from '../support/documents.ts'
 import { missingLambda, startHandler } from '../peers/aws/lambda.ts'
 import { missingPrograms } from '../support/programs.ts'
-import { isFull, itInFullRun } from '../support/suites.ts'
 import { serveAws } from '../support/aws-server.ts'
+import { isFull, itInFullRun } from '../support/suites.ts'
 import { hosts } from '../lab/runtimes/hosts.ts'
 import { synth } from './function-hosts.ts'
 import { installPackage, installProject, run } from './installed.ts'
@@ -127,35 +127,39 @@ for (const node of users)
       worker = await init('worker', configOf({ registry: { store: 'durable-object' } }))
     })
 
-    it('make a controller that connects nodes from AWS Lambda, with the cookie in Parameter Store', {
-      skip: missingLambda() || missingPrograms('erl', 'epmd'),
-    }, async (t) => {
-      const cluster = await openCluster(t)
-      const epmd = await cluster.epmd()
-      const peers = await Promise.all(
-        ['a', 'b'].map((name) => cluster.boot(`${name}@127.0.0.1`, { client: 'none', cookie: 'stored' })),
-      )
-      const config = `distribution: { beam: { mode: controller, cookie: "\${RELEASE_COOKIE}", epmd: { port: ${epmd.port} } } }
+    itInFullRun(
+      'make a controller that connects nodes from AWS Lambda, with the cookie in Parameter Store',
+      {
+        skip: missingLambda() || missingPrograms('erl', 'epmd'),
+      },
+      async (t) => {
+        const cluster = await openCluster(t)
+        const epmd = await cluster.epmd()
+        const peers = await Promise.all(
+          ['a', 'b'].map((name) => cluster.boot(`${name}@127.0.0.1`, { client: 'none', cookie: 'stored' })),
+        )
+        const config = `distribution: { beam: { mode: controller, cookie: "\${RELEASE_COOKIE}", epmd: { port: ${epmd.port} } } }
 topologies: { web: { sources: [{ static: { nodes: [a@127.0.0.1, b@127.0.0.1] } }] } }`
-      const network = ['-c', 'subnets=subnet-0a1b2c3d', '-c', 'securityGroups=sg-0a1b2c3d']
-      const { code, variables } = await synth(
-        { cwd: await init('lambda', config), bin },
-        'rollcall-controller',
-        ...network,
-      )
-      for (const chunk of await readdir(join(code, 'chunks'))) {
-        const text = await readFile(join(code, 'chunks', chunk), 'utf8')
-        assert.ok(!text.includes('TerminateInstancesCommand'), `${chunk} has the whole client of EC2`)
-      }
-      const { url } = await serveAws(t, () => ({
-        body: JSON.stringify({ Parameters: [{ Name: '/rollcall-controller/RELEASE_COOKIE', Value: 'stored' }] }),
-      }))
-      const keys = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b', AWS_REGION: 'eu-west-1' }
-      const lambda = await startHandler(code, { ...variables, ...keys, AWS_ENDPOINT_URL: url })
-      t.after(lambda.close)
-      await lambda.invoke({})
-      for (const peer of peers) assert.equal(await peer.evaluate('length(nodes())'), '1')
-    })
+        const network = ['-c', 'subnets=subnet-0a1b2c3d', '-c', 'securityGroups=sg-0a1b2c3d']
+        const { code, variables } = await synth(
+          { cwd: await init('lambda', config), bin },
+          'rollcall-controller',
+          ...network,
+        )
+        for (const chunk of await readdir(join(code, 'chunks'))) {
+          const text = await readFile(join(code, 'chunks', chunk), 'utf8')
+          assert.ok(!text.includes('TerminateInstancesCommand'), `${chunk} has the whole client of EC2`)
+        }
+        const { url } = await serveAws(t, () => ({
+          body: JSON.stringify({ Parameters: [{ Name: '/rollcall-controller/RELEASE_COOKIE', Value: 'stored' }] }),
+        }))
+        const keys = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b', AWS_REGION: 'eu-west-1' }
+        const lambda = await startHandler(code, { ...variables, ...keys, AWS_ENDPOINT_URL: url })
+        t.after(lambda.close)
+        await lambda.invoke({})
+        for (const peer of peers) assert.equal(await peer.evaluate('length(nodes())'), '1')
+      },
+    )
 
     it('pass wrangler deploy, which refuses a config that was broken later', async (t) => {
       const deploy = () => run(['npx', 'wrangler', 'deploy', '--dry-run'], { cwd: worker, bin })
@@ -212,17 +216,21 @@ describe('the install step of a Dockerfile gives the command, without git', { sk
     return join(cwd, 'rollcall')
   }
 
-  it('from init, whose tarball is the same from npm and from the store of pnpm', {
-    skip: missingPrograms('pnpm'),
-  }, async () => {
-    const other = await mkdtemp(join(directory, 'pnpm-'))
-    await writeFile(join(other, 'package.json'), '{ "private": true }')
-    const pnpm = join(ROOT, 'test/peers/node_modules/.bin/pnpm')
-    await run([pnpm, '--store-dir', join(other, 'store'), 'add', tarball], { cwd: other, bin })
-    const [fromNpm, fromPnpm] = [await initKubernetes(directory), await initKubernetes(other)]
-    assert.deepEqual(await readdir(fromPnpm), await readdir(fromNpm))
-    await checkInstallStep(await readFile(join(fromPnpm, 'Dockerfile'), 'utf8'), fromPnpm)
-  })
+  itInFullRun(
+    'from init, whose tarball is the same from npm and from the store of pnpm',
+    {
+      skip: missingPrograms('pnpm'),
+    },
+    async () => {
+      const other = await mkdtemp(join(directory, 'pnpm-'))
+      await writeFile(join(other, 'package.json'), '{ "private": true }')
+      const pnpm = join(ROOT, 'test/peers/node_modules/.bin/pnpm')
+      await run([pnpm, '--store-dir', join(other, 'store'), 'add', tarball], { cwd: other, bin })
+      const [fromNpm, fromPnpm] = [await initKubernetes(directory), await initKubernetes(other)]
+      assert.deepEqual(await readdir(fromPnpm), await readdir(fromNpm))
+      await checkInstallStep(await readFile(join(fromPnpm, 'Dockerfile'), 'utf8'), fromPnpm)
+    },
+  )
 
   itInFullRun('from the guides', async () => {
     const snippets = (await documents()).flatMap(({ text }) => blocks(text, 'dockerfile'))

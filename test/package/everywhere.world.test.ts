@@ -50,7 +50,8 @@ describe('the packed package', { skip: installed.missing }, () => {
     describe(`on Node ${node.version}`, { skip: node.missing || skip }, () => {
       // package.world.test.ts has the library on this Node.js.
       if (node.bin !== bin) checkLibrary(installed, node)
-      checkWholeCommand(commandOf(installed, node), surroundings)
+      // Most other world tests run the command on this Node.js.
+      if (isFull || node.bin !== bin) checkWholeCommand(commandOf(installed, node), surroundings)
     })
   }
 

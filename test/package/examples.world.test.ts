@@ -12,7 +12,7 @@ import tools from '../package.json' with { type: 'json' }
 import { startEpmd } from '../peers/erlang/erlang.ts'
 import { freePort } from '../support/free-ports.ts'
 import { missingPrograms } from '../support/programs.ts'
-import { isFull, itInFullRun } from '../support/suites.ts'
+import { isFull, itInFullRun, itInFullRunOr } from '../support/suites.ts'
 import { installPackage, run } from './installed.ts'
 import { start } from './terminal.ts'
 
@@ -81,11 +81,15 @@ describe('examples/hono', { skip: missing }, () => {
     ['npm', NPM, false],
     ['pnpm', pnpm, missingPrograms('pnpm')],
   ] as const) {
-    it(`compiles beside a source with another version of zod, installed by ${name}`, { skip }, async () => {
-      const cwd = await install('hono', { packages: [pinned('zod-oldest')], installer })
-      await writeFile(join(cwd, 'source.ts'), SCHEMA)
-      assert.equal(await run([TSC], { cwd, bin }), '')
-    })
+    itInFullRunOr(name === 'npm')(
+      `compiles beside a source with another version of zod, installed by ${name}`,
+      { skip },
+      async () => {
+        const cwd = await install('hono', { packages: [pinned('zod-oldest')], installer })
+        await writeFile(join(cwd, 'source.ts'), SCHEMA)
+        assert.equal(await run([TSC], { cwd, bin }), '')
+      },
+    )
   }
 
   itInFullRun(
@@ -125,36 +129,40 @@ describe('examples/core-loop', { skip: missing }, () => {
     await Promise.all([hasPeers(A, [B, C]), hasPeers(B, [A, C]), hasPeers(C, [A, B])])
   })
 
-  it('on Node.js, Deno and Bun redials while its source fails, and disconnects a node that is no longer listed', {
-    skip: deno.missing || bun.missing,
-  }, async (t) => {
-    const { cwd, list } = await setUp()
-    const env = { HOME: cwd, DENO_NO_UPDATE_CHECK: '1' }
-    const startNode = (command, node) => start(t, [...command, 'main.ts', node], { cwd, env })
-    const dialling = {
-      [A]: startNode(['node'], A),
-      [B]: startNode([deno.program, 'run', '--allow-net', '--allow-read'], B),
-      [C]: startNode([bun.program, 'run'], C),
-    }
-    const othersOf = (node) => [A, B, C].filter((other) => other !== node)
-    const formed = () => Promise.all([A, B, C].map((node) => dialling[node].hasPeers(node, othersOf(node))))
-    await formed()
+  itInFullRun(
+    'on Node.js, Deno and Bun redials while its source fails, and disconnects a node that is no longer listed',
+    {
+      skip: deno.missing || bun.missing,
+    },
+    async (t) => {
+      const { cwd, list } = await setUp()
+      const env = { HOME: cwd, DENO_NO_UPDATE_CHECK: '1' }
+      const startNode = (command, node) => start(t, [...command, 'main.ts', node], { cwd, env })
+      const dialling = {
+        [A]: startNode(['node'], A),
+        [B]: startNode([deno.program, 'run', '--allow-net', '--allow-read'], B),
+        [C]: startNode([bun.program, 'run'], C),
+      }
+      const othersOf = (node) => [A, B, C].filter((other) => other !== node)
+      const formed = () => Promise.all([A, B, C].map((node) => dialling[node].hasPeers(node, othersOf(node))))
+      await formed()
 
-    await dialling[C].kill()
-    await Promise.all([A, B].map((node) => dialling[node].says(/cannot connect to c@/)))
-    // The new c only listens, because its own list has no other node. So the others must dial it, from their state.
-    const alone = await mkdtemp(join(cwd, 'alone-'))
-    for (const file of ['main.ts', 'loop.ts', 'sockets.ts']) await cp(join(cwd, file), join(alone, file))
-    await writeFile(join(alone, 'members.txt'), /^c@.*/m.exec(await readFile(join(cwd, 'members.txt'), 'utf8'))[0])
-    await rm(join(cwd, 'members.txt'))
-    await Promise.all([A, B].map((node) => dialling[node].says(/source_failed/)))
-    dialling[C] = start(t, [bun.program, 'run', 'main.ts'], { cwd: alone, env })
-    await formed()
+      await dialling[C].kill()
+      await Promise.all([A, B].map((node) => dialling[node].says(/cannot connect to c@/)))
+      // The new c only listens, because its own list has no other node. So the others must dial it, from their state.
+      const alone = await mkdtemp(join(cwd, 'alone-'))
+      for (const file of ['main.ts', 'loop.ts', 'sockets.ts']) await cp(join(cwd, file), join(alone, file))
+      await writeFile(join(alone, 'members.txt'), /^c@.*/m.exec(await readFile(join(cwd, 'members.txt'), 'utf8'))[0])
+      await rm(join(cwd, 'members.txt'))
+      await Promise.all([A, B].map((node) => dialling[node].says(/source_failed/)))
+      dialling[C] = start(t, [bun.program, 'run', 'main.ts'], { cwd: alone, env })
+      await formed()
 
-    await list(A, B)
-    await Promise.all([dialling[A].hasPeers(A, [B]), dialling[B].hasPeers(B, [A]), dialling[C].hasPeers(C, [])])
-    assert.doesNotMatch(dialling[A].output() + dialling[B].output(), /disconnecting [ab]@/)
-  })
+      await list(A, B)
+      await Promise.all([dialling[A].hasPeers(A, [B]), dialling[B].hasPeers(B, [A]), dialling[C].hasPeers(C, [])])
+      assert.doesNotMatch(dialling[A].output() + dialling[B].output(), /disconnecting [ab]@/)
+    },
+  )
 })
 
 describe('examples/plugin', { skip: missing }, () => {

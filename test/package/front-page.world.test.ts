@@ -10,6 +10,7 @@ import { startEpmd } from '../peers/erlang/erlang.ts'
 import { blocks, readDocument, sectionOf } from '../support/documents.ts'
 import { freePort } from '../support/free-ports.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { itInFullRun } from '../support/suites.ts'
 import { copyClone } from './clone.ts'
 import { oldestNode } from './nodes.ts'
 import { start } from './terminal.ts'
@@ -85,14 +86,20 @@ describe('the README, in a fresh clone', { skip: missing || missingPrograms('cur
       assert.deepEqual(JSON.parse(vars.ROLLCALL_CONFIG).topologies.web.hosts, PRIVATE_HOSTS)
     })
 
-    it('gets a new token without losing the other secrets, and is built by the command that deploys it', async (t) => {
-      await writeFile(join(cwd, '.dev.vars'), '\uFEFFROLLCALL_TOKEN_SHA256 = old\r\nOTHER=kept\r\n')
-      const [block] = blocks(sectionOf(await readDocument('infra/README.md'), 'Worker from a clone'), 'sh')
-      const offline = block.replaceAll(/^(.* login|curl .*)$/gm, '').replace(' deploy ', ' deploy --dry-run ')
-      const printed = await outputOf(t, offline)
-      assert.match(printed, /replaces the previous token[^]*env\.ROLLCALL_TOKEN_SHA256/)
-      assert.match(await readFile(join(cwd, '.dev.vars'), 'utf8'), /^OTHER=kept\nROLLCALL_TOKEN_SHA256=[\da-f]{64}\n$/)
-    })
+    itInFullRun(
+      'gets a new token without losing the other secrets, and is built by the command that deploys it',
+      async (t) => {
+        await writeFile(join(cwd, '.dev.vars'), '\uFEFFROLLCALL_TOKEN_SHA256 = old\r\nOTHER=kept\r\n')
+        const [block] = blocks(sectionOf(await readDocument('infra/README.md'), 'Worker from a clone'), 'sh')
+        const offline = block.replaceAll(/^(.* login|curl .*)$/gm, '').replace(' deploy ', ' deploy --dry-run ')
+        const printed = await outputOf(t, offline)
+        assert.match(printed, /replaces the previous token[^]*env\.ROLLCALL_TOKEN_SHA256/)
+        assert.match(
+          await readFile(join(cwd, '.dev.vars'), 'utf8'),
+          /^OTHER=kept\nROLLCALL_TOKEN_SHA256=[\da-f]{64}\n$/,
+        )
+      },
+    )
 
     it('refuses every caller without its secret, and says how to set it', async (t) => {
       await rm(join(cwd, '.dev.vars'))

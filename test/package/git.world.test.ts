@@ -127,7 +127,7 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
       })
     }
 
-    it('when Bun is trusted to build it', async (t) => {
+    itInFullRun('when Bun is trusted to build it', async (t) => {
       const { shell } = await createProject(t, BUN)
       await assert.rejects(
         shell(`npm_config_ignore_scripts=false bun add --trust ${address}`),

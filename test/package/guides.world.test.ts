@@ -13,6 +13,7 @@ import { startNamed } from '../peers/dns/named.ts'
 import { nodesIn, untilFullMesh } from '../support/full-mesh.ts'
 import { type Host, missingNamespaces, withResolvConf } from '../support/namespaces.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { itInFullRun } from '../support/suites.ts'
 import { HANG_MS, until } from '../support/until.ts'
 import { itFollowsCronGuide } from './cron-guide.ts'
 import { installPackage, run } from './installed.ts'
@@ -118,7 +119,7 @@ describe('Elixir releases form a cluster by following', {
     await untilConnected((host) => `${fly(host)} .${lineOf(page, /^ *fly ssh console .* -C "(.*)"/m)}`)
   })
 
-  it('examples/ecs.md, with a controller that they call at boot', async (t) => {
+  itInFullRun('examples/ecs.md, with a controller that they call at boot', async (t) => {
     const page = await guide('examples/ecs.md')
     const cwd = await buildRelease('shop', page, `${blocks(page, 'text')[0]}-kernel net_setuptime ${PATIENT_S}\n`)
     await writeFile(join(cwd, 'rollcall.yaml'), blocks(page, 'yaml')[0] ?? '')
@@ -191,7 +192,7 @@ describe('Elixir releases form a cluster by following', {
     await untilConnected(listPeers)
   })
 
-  it('docs/guides/scheduled.md, with one cron job for default releases', async (t) => {
+  itInFullRun('docs/guides/scheduled.md, with one cron job for default releases', async (t) => {
     const page = await guide('docs/guides/scheduled.md')
     const cwd = await buildRelease('app')
     const config = blocks(sectionOf(page, 'One job for all nodes'), 'yaml')[0].replaceAll('vm', 'machine')

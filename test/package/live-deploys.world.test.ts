@@ -6,13 +6,14 @@ import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { connect, createServer } from 'node:net'
 import { dirname, join } from 'node:path'
-import { after, before, describe, it } from 'node:test'
+import { after, before, describe } from 'node:test'
 import { createClient } from '../../clients/typescript/index.ts'
 import { HOSTS, startHost, TOKEN } from '../lab/bench/registry-hosts.ts'
 import { hosts } from '../lab/runtimes/hosts.ts'
 import { createDirectory } from '../support/directory.ts'
 import { blocks, readDocument } from '../support/documents.ts'
 import { freePort } from '../support/free-ports.ts'
+import { itInFullRun, itInFullRunOr } from '../support/suites.ts'
 import { soon, until } from '../support/until.ts'
 import { installPackage } from './installed.ts'
 import { oldestNode } from './nodes.ts'
@@ -126,20 +127,20 @@ describe('four services and a gateway lose no request in two rolling deploys', {
   })
 
   for (const kind of HOSTS) {
-    it(`on ${kind}, if all are live`, async (t) => {
+    itInFullRunOr(kind === 'workerd')(`on ${kind}, if all are live`, async (t) => {
       const { launch, deployTwice } = await openCluster(t, kind)
       await deployTwice(launch(NODE, 'gateway.mjs'))
     })
   }
 
-  it('if the gateway has no WebSocket, and so cannot be live', async (t) => {
+  itInFullRun('if the gateway has no WebSocket, and so cannot be live', async (t) => {
     const { launch, deployTwice } = await openCluster(t, 'serve')
     const gateway = launch(WITHOUT_WEBSOCKET, 'gateway.mjs')
     await deployTwice(gateway)
     assert.match(gateway.log, /^rollcall: .* instead of live, because this runtime has no WebSocket .*\n$/)
   })
 
-  it("if the gateway's socket is half-open", async (t) => {
+  itInFullRun("if the gateway's socket is half-open", async (t) => {
     const { port, launch, deployTwice } = await openCluster(t, 'workerd')
     const proxy = await openProxy(t, port)
     let halfOpen = 0

@@ -12,6 +12,7 @@ import { untilFullMesh } from '../support/full-mesh.ts'
 import { missingNamespaces } from '../support/namespaces.ts'
 import { linesBelow } from '../support/printed-steps.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { itInFullRun } from '../support/suites.ts'
 import { HANG_MS, soon, until } from '../support/until.ts'
 import { shell } from './cloud-account.ts'
 import { installPackage } from './installed.ts'
@@ -125,7 +126,7 @@ describe('with init serve and its printed steps', {
   skip: installed.missing || missingNamespaces(),
   concurrency: true,
 }, () => {
-  it(
+  itInFullRun(
     'three Elixir releases connect, and keep their leases and connections through its restart',
     {
       skip: missingPrograms('elixir', 'curl'),

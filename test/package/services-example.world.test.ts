@@ -12,6 +12,7 @@ import { WORKER_PACKAGES } from '../../cli/init/worker.ts'
 import { createDirectory } from '../support/directory.ts'
 import { freePort, freePorts } from '../support/free-ports.ts'
 import { startServe } from '../support/serve-process.ts'
+import { itInFullRun } from '../support/suites.ts'
 import { HANG_MS, soon, until } from '../support/until.ts'
 import { installPackage, run } from './installed.ts'
 import { start } from './terminal.ts'
@@ -124,7 +125,7 @@ describe('examples/services', { skip: missing, concurrency: true }, () => {
     retryless = await withoutRetry()
   })
 
-  it('loses no request in three rolling deploys, without its retry', async (t) => {
+  itInFullRun('loses no request in three rolling deploys, without its retry', async (t) => {
     const system = await startSystem(t, retryless)
     const envFile = system.printed(/--env-file (\S+)/)
     const database = system.printed(/Take a database down: mv (\S+)/)
@@ -216,7 +217,7 @@ describe('examples/services', { skip: missing, concurrency: true }, () => {
     await until('two calls in a row that succeed', async () => (await statusOf()) === 200 && (await statusOf()) === 200)
   })
 
-  it('stops everything if a port is in use', async (t) => {
+  itInFullRun('stops everything if a port is in use', async (t) => {
     const ports = await freePorts(6)
     const server = createServer().listen(ports[1], '127.0.0.1')
     t.after(() => server.close())

@@ -45,7 +45,12 @@ export const FULL_ONLY: readonly string[] = [
   'test/package/first-deploy-check.world.test.ts',
   // Mutation tests of the input limits.
   'test/lab/mutants/bounds.world.test.ts',
+  // Long stories with Elixir releases. Each of their steps has a shorter test in the usual run.
+  'test/package/project-story.world.test.ts',
+  'test/peers/elixir/{builds,environments,rolling-deploy}.world.test.ts',
+  'test/peers/kubernetes/two-apps.world.test.ts',
   // Minutes of faults or load. Shorter tests in the usual run use the same programs.
+  'test/infra/dead-cluster.world.test.ts',
   'test/peers/erlang/mesh/chaos.world.test.ts',
   'test/peers/erlang/mesh/degree.world.test.ts',
   'test/peers/dns/cached.world.test.ts',

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
-import { type TestContext, test } from 'node:test'
+import { type TestContext } from 'node:test'
 import { runCli, temporaryDirectory } from '../../support/cli-process.ts'
+import { itInFullRun, itInFullRunOr } from '../../support/suites.ts'
 
 const NODES = 'auth: local\ntopologies:\n  web:\n    sources:\n      - static:\n          nodes:'
 
@@ -10,7 +11,7 @@ async function runInSmallHeap(t: TestContext, args: string[], files: Record<stri
   return await runCli(args, { cwd: directory.path, env: { NODE_OPTIONS: `--max-old-space-size=${heapMb}` } })
 }
 
-test('a config of 200,000 wrong names is rejected with the first of them, in a heap of 512 MB', async (t) => {
+itInFullRun('a config of 200,000 wrong names is rejected with the first of them, in a heap of 512 MB', async (t) => {
   const files = { 'rollcall.yaml': `${NODES} [${'a,'.repeat(200_000)}]` }
   const { code, stderr } = await runInSmallHeap(t, ['config'], files)
   assert.match(stderr, /nodes\[0\]: expected a node name/)
@@ -23,14 +24,17 @@ for (const { length, heapMb } of [
   { length: 10_000, heapMb: 128 },
   { length: 50_000, heapMb: 384 },
 ]) {
-  test(`a config of ${length} nodes with meta loads in a heap of ${heapMb} MB`, async (t) => {
-    const nodes = Array.from(
-      { length },
-      (_, index) => `\n          - { node: app${index}@10.0.0.1, meta: { zone: eu, role: api } }`,
-    )
-    const files = { 'rollcall.yaml': NODES + nodes.join('') }
-    const { code, stdout, stderr } = await runInSmallHeap(t, ['config'], files, heapMb)
-    assert.deepEqual([code, stderr], [0, ''])
-    assert.ok(stdout.includes(`app${length - 1}@10.0.0.1`))
-  })
+  itInFullRunOr(length === 10_000)(
+    `a config of ${length} nodes with meta loads in a heap of ${heapMb} MB`,
+    async (t) => {
+      const nodes = Array.from(
+        { length },
+        (_, index) => `\n          - { node: app${index}@10.0.0.1, meta: { zone: eu, role: api } }`,
+      )
+      const files = { 'rollcall.yaml': NODES + nodes.join('') }
+      const { code, stdout, stderr } = await runInSmallHeap(t, ['config'], files, heapMb)
+      assert.deepEqual([code, stderr], [0, ''])
+      assert.ok(stdout.includes(`app${length - 1}@10.0.0.1`))
+    },
+  )
 }

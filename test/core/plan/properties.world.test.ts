@@ -5,6 +5,7 @@ import { plan } from '../../../core/plan/plan.ts'
 import { defaultPolicy } from '../../../core/model/policy.ts'
 import type { State } from '../../../core/plan/state.ts'
 import { type ScriptedResponse, agent, names, observation, random, sample } from '../../support/rounds.ts'
+import { itInFullRun } from '../../support/suites.ts'
 import { formedMesh } from './meshes.ts'
 
 const SEED = 20_261_120
@@ -334,7 +335,7 @@ test('a clock that jumps in either direction removes no node and causes no wait 
   )
 })
 
-test('the state stays small over 10,000 deploys, each with new names', () => {
+itInFullRun('the state stays small over 10,000 deploys, each with new names', () => {
   const mesh = formedMesh(10)
   let largest = 0
   let previous = names(9, 2)

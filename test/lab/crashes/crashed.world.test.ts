@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { missingCommit, unpackSource } from '../../support/released-source.ts'
-import { itInFullRunOr } from '../../support/suites.ts'
+import { itInFullRun, itInFullRunOr } from '../../support/suites.ts'
 import { until } from '../../support/until.ts'
 import { type Cluster, openCluster } from './cluster.ts'
 import { kill, killWithNamespace, powerOff } from './crashes.ts'
@@ -107,7 +107,7 @@ for (const kind of ['serve', 'workerd'] as const) {
   })
 }
 
-it('a crash wakes a hibernated Durable Object, which still knows the witnesses', { skip }, async (t) => {
+itInFullRun('a crash wakes a hibernated Durable Object, which still knows the witnesses', { skip }, async (t) => {
   // workerd evicts an object after 10 idle seconds, and nothing shows that without waking it. On a busy machine it may
   // be late, so an attempt counts only if the crash has started the object anew.
   let hasWoken = false

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { type Cluster, openCluster, reportsOf } from './cluster.ts'
 import { missingLab, runOn, setFirewall } from './lab.ts'
+import { itInFullRunOr } from '../../support/suites.ts'
 
 for (const kind of ['serve', 'workerd'] as const) {
   describe(`on ${kind}, the lists are right again`, { skip: missingLab() }, () => {
@@ -13,7 +14,7 @@ for (const kind of ['serve', 'workerd'] as const) {
     before(async () => (cluster = await openCluster(kind, { hosts: 8 })))
     after(() => cluster.lab.close())
 
-    it('when a full accept backlog has room again', async () => {
+    itInFullRunOr(kind === 'serve')('when a full accept backlog has room again', async () => {
       const [caller] = await cluster.reset(3)
       const service = await cluster.add({ backlog: 1 })
       await cluster.untilWitnessed(service)

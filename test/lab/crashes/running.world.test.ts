@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { itInFullRunOr } from '../../support/suites.ts'
+import { itInFullRun, itInFullRunOr } from '../../support/suites.ts'
 import { until } from '../../support/until.ts'
 import { type Cluster, openCluster, reportsOf } from './cluster.ts'
 import { kill } from './crashes.ts'
@@ -66,7 +66,7 @@ for (const kind of ['serve', 'workerd'] as const) {
       cluster.assertNoneRemoved()
     })
 
-    it('in a partition', async () => {
+    itInFullRunOr(kind === 'serve')('in a partition', async () => {
       const { lab } = cluster
       const [first, second, ...others] = await cluster.reset()
       const near = [lab.serverHost, ...others.map(({ host }) => host)]
@@ -196,29 +196,33 @@ for (const kind of ['serve', 'workerd'] as const) {
   })
 }
 
-it('a service behind a firewall stays while only one complete list lacks it', { skip: missingLab() }, async (t) => {
-  const ttlMs = 6_000
-  const lab = await openLab({ hosts: 2 })
-  t.after(() => lab.close())
-  await startFunction(lab, 'serve', { ttl: `${ttlMs}ms` })
-  // While the observer's clock stands still, no list counts as a new one.
-  const observer = await lab.startService({ hasStoppedClock: true })
-  const host = lab.takeHost()
-  setFirewall(host, 'drop')
-  const service = await lab.startService({ host })
-  await until('a failed probe', () => reportsOf(observer, 'answered').some(({ result }) => result === 'closed'))
-  await lab.refuse([service])
-  await lab.cut([service])
-  await until('a complete list without the service', async () => {
-    const { outcome, members } = JSON.parse((await lab.get('/v1/topologies/web/members')).text)
-    return outcome === 'complete' && !members.some(({ address }) => address.host === host.address)
-  })
+itInFullRun(
+  'a service behind a firewall stays while only one complete list lacks it',
+  { skip: missingLab() },
+  async (t) => {
+    const ttlMs = 6_000
+    const lab = await openLab({ hosts: 2 })
+    t.after(() => lab.close())
+    await startFunction(lab, 'serve', { ttl: `${ttlMs}ms` })
+    // While the observer's clock stands still, no list counts as a new one.
+    const observer = await lab.startService({ hasStoppedClock: true })
+    const host = lab.takeHost()
+    setFirewall(host, 'drop')
+    const service = await lab.startService({ host })
+    await until('a failed probe', () => reportsOf(observer, 'answered').some(({ result }) => result === 'closed'))
+    await lab.refuse([service])
+    await lab.cut([service])
+    await until('a complete list without the service', async () => {
+      const { outcome, members } = JSON.parse((await lab.get('/v1/topologies/web/members')).text)
+      return outcome === 'complete' && !members.some(({ address }) => address.host === host.address)
+    })
 
-  await observer.ask('advance', ttlMs)
-  const renewals = reportsOf(observer, 'renewed').length
-  await until('two more renewals', () => reportsOf(observer, 'renewed').length >= renewals + 2)
-  assert.ok(observer.peers.has(host.address))
-  // That a second list removes it shows that the first has counted.
-  await observer.ask('advance', ttlMs)
-  await until('the removal', () => !observer.peers.has(host.address))
-})
+    await observer.ask('advance', ttlMs)
+    const renewals = reportsOf(observer, 'renewed').length
+    await until('two more renewals', () => reportsOf(observer, 'renewed').length >= renewals + 2)
+    assert.ok(observer.peers.has(host.address))
+    // That a second list removes it shows that the first has counted.
+    await observer.ask('advance', ttlMs)
+    await until('the removal', () => !observer.peers.has(host.address))
+  },
+)

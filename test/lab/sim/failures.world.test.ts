@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { itInFullRun } from '../../support/suites.ts'
 import { invariants } from './invariants/all.ts'
 import { runMeasured } from './run-measured.ts'
 import { libcluster } from './algorithms/libcluster.ts'
@@ -9,6 +8,7 @@ import { failures } from './scenarios/failures.ts'
 import { libclusterFaults } from './scenarios/libcluster.ts'
 import { renaming, scaling } from './scenarios/operator.ts'
 import type { Algorithm } from './world.ts'
+import { isFull, itInFullRun } from '../../support/suites.ts'
 
 const SEED = 1
 
@@ -19,7 +19,7 @@ itInFullRun(`${scaling.name}: no staying node is disconnected, and no stopped no
   for (const node of scaling.nodes) assert.equal(world.beam.links(node).size, scaling.nodes.length - 1)
 })
 
-test(`${renaming.name}: ${renaming.about}; no connection is lost`, async () => {
+itInFullRun(`${renaming.name}: ${renaming.about}; no connection is lost`, async () => {
   const { metrics, violations } = await runMeasured(renaming, { seed: SEED, invariants })
   assert.deepEqual(violations, [])
   assert.equal(metrics.wrongCuts, 0)
@@ -30,7 +30,8 @@ for (const [title, scenarios] of [
   ['the faults with which libcluster was measured', libclusterFaults],
 ] as const) {
   describe(`${title}, in a mesh of real agents`, () => {
-    for (const scenario of scenarios) {
+    // The stories and the guarantees have the same kinds of fault, so the usual run takes every second one.
+    for (const scenario of scenarios.filter((_, index) => isFull || index % 2 === 0)) {
       test(`${scenario.name}: ${scenario.about}; no member is disconnected, and the mesh recovers`, async () => {
         const { metrics, violations } = await runMeasured(scenario, { seed: SEED, invariants })
         assert.deepEqual(violations, [])

@@ -3,14 +3,14 @@ import { execFile } from 'node:child_process'
 import { describe, test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { isFull, itInFullRun } from '../../support/suites.ts'
 import { seedOf } from './flags.ts'
 import { runSeed } from './seed-run.ts'
 import { replayOf, sizeOf } from './size.ts'
+import { isFull, itInFullRun } from '../../support/suites.ts'
 
 // A part of `npm run sim:many`, on one core. The seeds are fixed, so that a new finding does not fail the tests of an unrelated change.
 // The nightly run sets new seeds.
-const SEEDS = isFull ? 40 : 2
+const SEEDS = isFull ? 40 : 1
 const FIRST_SEED = 20_261_217
 
 describe('many seeds', () => {

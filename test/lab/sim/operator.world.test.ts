@@ -1,12 +1,12 @@
 // What an operator does and reads, in the situations in which the loop once ran 50 rounds a second.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { isFull } from '../../support/suites.ts'
 import { invariants } from './invariants/all.ts'
 import { readersAgree } from './invariants/readers-agree.ts'
 import { run } from './run.ts'
 import { scenarioOf } from './size.ts'
 import { MINUTE, nodes, SECOND, type Step } from './step.ts'
+import { isFull, itInFullRun } from '../../support/suites.ts'
 
 const SIX = nodes(6)
 const [N1, N2] = SIX
@@ -65,11 +65,17 @@ test('the readers agree while a running node cannot join a controller', async ()
 })
 
 for (const isControlled of [false, true]) {
-  test(`reading ${isControlled ? 'a controller' : 'the sidecars'} changes nothing: a seed has the same hash without it`, async () => {
-    for (const seed of SEEDS) {
-      const scenario = scenarioOf(seed, { nodes: 5, hours: 1, intervalMs: 30 * SECOND, isControlled })
-      const [read, unread] = [await run(scenario, { seed, invariants: [readersAgree] }), await run(scenario, { seed })]
-      assert.equal(read.hash, unread.hash)
-    }
-  })
+  itInFullRun(
+    `reading ${isControlled ? 'a controller' : 'the sidecars'} changes nothing: a seed has the same hash without it`,
+    async () => {
+      for (const seed of SEEDS) {
+        const scenario = scenarioOf(seed, { nodes: 5, hours: 1, intervalMs: 30 * SECOND, isControlled })
+        const [read, unread] = [
+          await run(scenario, { seed, invariants: [readersAgree] }),
+          await run(scenario, { seed }),
+        ]
+        assert.equal(read.hash, unread.hash)
+      }
+    },
+  )
 }

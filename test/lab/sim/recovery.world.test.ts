@@ -9,6 +9,7 @@ import { DIAL_CODES } from './refusal-scenario.ts'
 import { rollcall, run } from './run.ts'
 import type { Scenario } from './scenario.ts'
 import { HOUR, MINUTE, nodes, SECOND, type Step } from './step.ts'
+import { itInFullRun } from '../../support/suites.ts'
 
 const THREE = nodes(3)
 const [N1, N2, N3] = THREE
@@ -45,7 +46,7 @@ for (const { setup, agent, more } of SETUPS) {
       { at: AT, do: 'start', node: N1 },
     ]
 
-    test('a cookie that was wrong for an hour is corrected', async () => {
+    itInFullRun('a cookie that was wrong for an hour is corrected', async () => {
       await assertRecovers(scenarioWith(wrongCookie(HOUR), { ...more, intervalMs: 30 * SECOND }))
     })
 

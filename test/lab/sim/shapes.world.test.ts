@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { isFull } from '../../support/suites.ts'
 import { ringNeighbours } from '../../../core/plan/partial-mesh.ts'
 import type { NodeName } from '../../../core/model/node-name.ts'
 import { random, sample } from '../../support/rounds.ts'
+import { isFull, itInFullRun } from '../../support/suites.ts'
 import { run } from './run.ts'
 import { MINUTE, nodes, SECOND } from './step.ts'
 
@@ -47,57 +47,60 @@ describe('mesh: { degree }, when three of ten nodes are lost at once', () => {
   }
 })
 
-test('agents form a mesh with degree 8, keep it whole without three of ten nodes, and repair it within ten rounds', async (t) => {
-  const count = Number(process.env.NODES ?? (isFull ? 200 : 60))
-  const degree = 8
-  const all = nodes(count)
-  const lost = all.filter((_, index) => index % 10 < 3)
-  const running = new Set(all.filter((node) => !lost.includes(node)))
-  const [joining = ''] = nodes(1, count + 1)
-  // While a large mesh starts, nodes choose others in place of those that do not run yet. Such a connection may stay for some minutes.
-  const lossAt = (count > 400 ? 12 : 6) * MINUTE
-  const joinAt = lossAt + 3 * MINUTE
-  let changes = 0
-  await run(
-    {
-      name: 'degree',
-      about: 'three of ten nodes die at once, and one starts later',
-      nodes: all,
-      mesh: 'members',
-      shape: { degree },
-      intervalMs: INTERVAL_MS,
-      steps: [
-        ...lost.map((node) => ({ at: lossAt, do: 'crash', node, unlistMs: 5 * SECOND }) as const),
-        { at: joinAt, do: 'start', node: joining },
-      ],
-      durationMs: joinAt + 10 * INTERVAL_MS,
-    },
-    {
-      seed: 1,
-      watch: ({ time, beam }) => {
-        function check(at: number, of: ReadonlySet<NodeName>, most: number): void {
-          time.after(at, () => {
-            const degrees = [...of].map((node) => [...beam.links(node)].filter((peer) => of.has(peer)).length)
-            const [least, largest] = [Math.min(...degrees), Math.max(...degrees)]
-            t.diagnostic(`${at / SECOND} s: ${least} to ${largest} connections`)
-            assert.equal(
-              reached(of, (node) => beam.links(node)),
-              of.size,
-              `at ${at / SECOND} s`,
-            )
-            assert.ok(largest <= most, `${largest} connections at ${at / SECOND} s`)
-          })
-        }
-        check(lossAt - SECOND, new Set(all), 1.5 * degree)
-        check(lossAt + 1, running, 1.5 * degree)
-        check(lossAt + 10 * INTERVAL_MS, running, 1.5 * degree)
-        return {
-          linkChanged() {
-            if (time.now() >= joinAt) changes++
-          },
-        }
+itInFullRun(
+  'agents form a mesh with degree 8, keep it whole without three of ten nodes, and repair it within ten rounds',
+  async (t) => {
+    const count = Number(process.env.NODES ?? (isFull ? 200 : 60))
+    const degree = 8
+    const all = nodes(count)
+    const lost = all.filter((_, index) => index % 10 < 3)
+    const running = new Set(all.filter((node) => !lost.includes(node)))
+    const [joining = ''] = nodes(1, count + 1)
+    // While a large mesh starts, nodes choose others in place of those that do not run yet. Such a connection may stay for some minutes.
+    const lossAt = (count > 400 ? 12 : 6) * MINUTE
+    const joinAt = lossAt + 3 * MINUTE
+    let changes = 0
+    await run(
+      {
+        name: 'degree',
+        about: 'three of ten nodes die at once, and one starts later',
+        nodes: all,
+        mesh: 'members',
+        shape: { degree },
+        intervalMs: INTERVAL_MS,
+        steps: [
+          ...lost.map((node) => ({ at: lossAt, do: 'crash', node, unlistMs: 5 * SECOND }) as const),
+          { at: joinAt, do: 'start', node: joining },
+        ],
+        durationMs: joinAt + 10 * INTERVAL_MS,
       },
-    },
-  )
-  assert.ok(changes >= 4 && changes <= 2 * degree, `${changes} connections changed when a node joined`)
-})
+      {
+        seed: 1,
+        watch: ({ time, beam }) => {
+          function check(at: number, of: ReadonlySet<NodeName>, most: number): void {
+            time.after(at, () => {
+              const degrees = [...of].map((node) => [...beam.links(node)].filter((peer) => of.has(peer)).length)
+              const [least, largest] = [Math.min(...degrees), Math.max(...degrees)]
+              t.diagnostic(`${at / SECOND} s: ${least} to ${largest} connections`)
+              assert.equal(
+                reached(of, (node) => beam.links(node)),
+                of.size,
+                `at ${at / SECOND} s`,
+              )
+              assert.ok(largest <= most, `${largest} connections at ${at / SECOND} s`)
+            })
+          }
+          check(lossAt - SECOND, new Set(all), 1.5 * degree)
+          check(lossAt + 1, running, 1.5 * degree)
+          check(lossAt + 10 * INTERVAL_MS, running, 1.5 * degree)
+          return {
+            linkChanged() {
+              if (time.now() >= joinAt) changes++
+            },
+          }
+        },
+      },
+    )
+    assert.ok(changes >= 4 && changes <= 2 * degree, `${changes} connections changed when a node joined`)
+  },
+)

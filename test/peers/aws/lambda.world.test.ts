@@ -6,6 +6,7 @@ import { createTable, CREDENTIALS } from './dynamodb-table.ts'
 import { type Front, missingLambda, startLambda } from './lambda.ts'
 import { type Moto, startMoto } from './moto.ts'
 import { missingPrograms } from '../../support/programs.ts'
+import { isFull } from '../../support/suites.ts'
 import { until } from '../../support/until.ts'
 
 const skip = missingLambda() || missingPrograms('moto_server')
@@ -26,7 +27,7 @@ async function startWithTable(config: object, front: Front): Promise<Host> {
   }
 }
 
-for (const front of ['function-url', 'http-api'] satisfies Front[]) {
+for (const front of (isFull ? ['function-url', 'http-api'] : ['function-url']) satisfies Front[]) {
   describeContract({
     name: `AWS Lambda behind ${front}`,
     registry: { store: 'dynamodb', table: TABLE, endpoint: '${DYNAMODB}' },

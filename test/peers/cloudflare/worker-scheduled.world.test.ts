@@ -11,6 +11,7 @@ import { installPackage, run } from '../../package/installed.ts'
 import { blocks } from '../../support/documents.ts'
 import { missingPrograms } from '../../support/programs.ts'
 import { createMemoryLog } from '../../support/scripted.ts'
+import { itInFullRun } from '../../support/suites.ts'
 import { until } from '../../support/until.ts'
 import { type Peer, startEpmd, startErl } from '../erlang/erlang.ts'
 import { type Route, startGateway } from './gateway.ts'
@@ -140,7 +141,7 @@ describe('the Worker of docs/guides/scheduled.md, bundled by wrangler from the p
     assert.doesNotMatch(worker.logs(), /different request/)
   })
 
-  it('connects the others if a node is down, a host refuses, and another is offline', async (t) => {
+  itInFullRun('connects the others if a node is down, a host refuses, and another is offline', async (t) => {
     const routes: Record<string, Route> = { '127.0.0.4': 'refused', '127.0.0.5': 'off' }
     const { worker, connects } = await start(t, NODES.slice(0, 2), { routeOf: (host) => routes[host] })
     await connects()

@@ -3,7 +3,7 @@ import { after, before, suite, type TestContext, test } from 'node:test'
 import { bootFlags } from '../../../cli/project/boot-flags.ts'
 import { missingNamespaces } from '../../support/namespaces.ts'
 import { missingReleases } from '../../support/otp.ts'
-import { isFull } from '../../support/suites.ts'
+import { isFull, itInFullRun, itInFullRunOr } from '../../support/suites.ts'
 import { until } from '../../support/until.ts'
 import { openBootLab, PATIENT_S } from '../erlang/boot/boot-lab.ts'
 import { COOKIE } from '../erlang/controller/controller-mesh.ts'
@@ -69,24 +69,27 @@ suite('Elixir releases that call the controllers at boot', { skip, timeout: 3_00
     })
 
     for (const killed of [0, 1]) {
-      test(`have one leader if controller ${killed} of two is killed in a cold start of ${size}`, async (t) => {
-        const { lab, numbers, run } = await setUp(t, size)
-        for (let round = 0; round < coldStarts; round++) {
-          const controllers = await Promise.all([lab.control(), lab.control({ on: 1 })])
-          const [first = assert.fail(), ...others] = numbers
-          const all = others.map((number) => run(number))
-          await controllers[killed]?.emits('boot_joined')
-          await controllers[killed]?.end('SIGKILL')
-          // At least this node boots after the kill.
-          all.push(run(first))
-          await assertOneLeader(all)
-          await Promise.all([killAll(all), ...controllers.map((controller) => controller.end())])
-        }
-      })
+      itInFullRunOr(killed === 0)(
+        `have one leader if controller ${killed} of two is killed in a cold start of ${size}`,
+        async (t) => {
+          const { lab, numbers, run } = await setUp(t, size)
+          for (let round = 0; round < coldStarts; round++) {
+            const controllers = await Promise.all([lab.control(), lab.control({ on: 1 })])
+            const [first = assert.fail(), ...others] = numbers
+            const all = others.map((number) => run(number))
+            await controllers[killed]?.emits('boot_joined')
+            await controllers[killed]?.end('SIGKILL')
+            // At least this node boots after the kill.
+            all.push(run(first))
+            await assertOneLeader(all)
+            await Promise.all([killAll(all), ...controllers.map((controller) => controller.end())])
+          }
+        },
+      )
     }
   }
 
-  test('are not joined by rpc, remote, eval or stop, even with the flags in the environment', async (t) => {
+  itInFullRun('are not joined by rpc, remote, eval or stop, even with the flags in the environment', async (t) => {
     const { lab, run } = await setUp(t, 2)
     const controller = await lab.control()
     const members = [run(2), run(3)]

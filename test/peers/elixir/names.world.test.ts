@@ -9,6 +9,7 @@ import { blocks, readDocument } from '../../support/documents.ts'
 import { createNetwork, type Host, missingNamespaces, withResolvConf } from '../../support/namespaces.ts'
 import { missingReleases } from '../../support/otp.ts'
 import { missingPrograms } from '../../support/programs.ts'
+import { itInFullRun } from '../../support/suites.ts'
 import { until } from '../../support/until.ts'
 import { type NamedOptions, startNamed } from '../dns/named.ts'
 import { startEpmd } from '../erlang/erlang.ts'
@@ -118,7 +119,7 @@ describe('the files that init generates connect unmodified releases', {
   skip: missingReleases([ELIXIR_OTP], 'elixir', 'named') || missingNamespaces(),
   timeout: 900_000,
 }, () => {
-  it('with Fly.io node names, in one cluster per build during a rolling deploy', async (t) => {
+  itInFullRun('with Fly.io node names, in one cluster per build during a rolling deploy', async (t) => {
     const script = blocks(await readDocument('docs/guides/fly.md'), 'sh').find((block) =>
       block.includes('RELEASE_NODE'),
     )
@@ -151,45 +152,49 @@ describe('the files that init generates connect unmodified releases', {
     assert.doesNotMatch(nodes.flatMap(({ lines }) => lines).join('\n'), /01OLD|^lost /m)
   })
 
-  it('with StatefulSet hostnames', {
-    skip: missingPrograms('kube-apiserver', 'openssl'),
-  }, async (t) => {
-    const sources = ['kubernetes: { resource: pods, selector: app=app }']
-    const site = await openSite(t, { place: 'kubernetes', namespace: 'mesh', sources })
-    const certificates = await temporaryDirectory()
-    const plane = await createControlPlane(certificates.path)
-    t.after(async () => {
-      await plane.kill()
-      await certificates.remove()
-    })
-    await plane.start()
-    await plane.call('POST', '/api/v1/nodes', { metadata: { name: 'worker' } })
-    const space = await createNamespace(plane, 'mesh', certificates.path)
-    await site.serveDns({
-      'cluster.local': site.hosts.map(({ address }, index) => `app-${index}.app.mesh.svc A ${address}`),
-    })
-    const names = site.hosts.map((_host, index) => `app@app-${index}.app.mesh.svc.cluster.local`)
-    const pods = await Promise.all(
-      site.hosts.map(async (host, index) => {
-        const hostname = `app-${index}`
-        await space.pod(hostname, { ips: [host.address] })
-        return await site.startNode(
-          { host, hostname },
-          { RELEASE_DISTRIBUTION: 'name', RELEASE_NODE: names[index] ?? '' },
-        )
-      }),
-    )
+  itInFullRun(
+    'with StatefulSet hostnames',
+    {
+      skip: missingPrograms('kube-apiserver', 'openssl'),
+    },
+    async (t) => {
+      const sources = ['kubernetes: { resource: pods, selector: app=app }']
+      const site = await openSite(t, { place: 'kubernetes', namespace: 'mesh', sources })
+      const certificates = await temporaryDirectory()
+      const plane = await createControlPlane(certificates.path)
+      t.after(async () => {
+        await plane.kill()
+        await certificates.remove()
+      })
+      await plane.start()
+      await plane.call('POST', '/api/v1/nodes', { metadata: { name: 'worker' } })
+      const space = await createNamespace(plane, 'mesh', certificates.path)
+      await site.serveDns({
+        'cluster.local': site.hosts.map(({ address }, index) => `app-${index}.app.mesh.svc A ${address}`),
+      })
+      const names = site.hosts.map((_host, index) => `app@app-${index}.app.mesh.svc.cluster.local`)
+      const pods = await Promise.all(
+        site.hosts.map(async (host, index) => {
+          const hostname = `app-${index}`
+          await space.pod(hostname, { ips: [host.address] })
+          return await site.startNode(
+            { host, hostname },
+            { RELEASE_DISTRIBUTION: 'name', RELEASE_NODE: names[index] ?? '' },
+          )
+        }),
+      )
 
-    // The volumes of the controller's pod. The mounts disappear when the program exits.
-    const run = join(site.directory, 'run')
-    await writeAll(run, { 'secrets/erlang/cookie': COOKIE })
-    await cp(space.inCluster.serviceAccount, join(run, 'secrets/kubernetes.io/serviceaccount'), { recursive: true })
-    const mount = 'mount --bind "$0" /run && mount -t tmpfs none /dev/shm && exec "$@"'
-    await lendPort(t, site.own, Number(new URL(plane.url).port))
-    const env = { ...(space.inCluster.env as Record<string, string>), POD_NAME: 'rollcall-0' }
-    await site.startController('rollcall-0', env, ['sh', '-c', mount, run])
-    await site.reach(pods, [names])
-  })
+      // The volumes of the controller's pod. The mounts disappear when the program exits.
+      const run = join(site.directory, 'run')
+      await writeAll(run, { 'secrets/erlang/cookie': COOKIE })
+      await cp(space.inCluster.serviceAccount, join(run, 'secrets/kubernetes.io/serviceaccount'), { recursive: true })
+      const mount = 'mount --bind "$0" /run && mount -t tmpfs none /dev/shm && exec "$@"'
+      await lendPort(t, site.own, Number(new URL(plane.url).port))
+      const env = { ...(space.inCluster.env as Record<string, string>), POD_NAME: 'rollcall-0' }
+      await site.startController('rollcall-0', env, ['sh', '-c', mount, run])
+      await site.reach(pods, [names])
+    },
+  )
 
   it('with the default short names, which the controller cannot resolve', async (t) => {
     const site = await openSite(t, { sources: ['dns: { query: app.example.test }'] })

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { ABANDONED_GRANTS } from '../../../agent/distributions/sidecar/stale-lock.ts'
-import { missingReleases, releases } from '../../support/otp.ts'
+import { missingReleases, joinReleases } from '../../support/otp.ts'
 import { until } from '../../support/until.ts'
 import { sharedClient } from './client/erlang-client.ts'
 import { startNodes } from './operations/cluster.ts'
@@ -20,7 +20,7 @@ const EXAMPLES = [
   { owner: 'is on the same node', next: SLEEP, isLocal: true },
 ]
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   describe(`the lock of global, on OTP ${otp}`, { skip: missingReleases([otp], 'erlc', 'epmd') }, () => {
     for (const { owner, next, status = 'waiting', isAbandoned = false, isSilent, isLocal } of EXAMPLES) {
       test(`is ${isAbandoned ? '' : 'not '}abandoned if its owner ${owner}`, async (t) => {

@@ -12,6 +12,7 @@ import { type ControlPlane, createControlPlane } from './control-plane.ts'
 import { apply, type AppPod, CONTROLLERS, deployControllers, hasJoined, isCluster } from './controller-lab.ts'
 import { missingNamespaces } from '../../support/namespaces.ts'
 import { missingPrograms } from '../../support/programs.ts'
+import { itInFullRun } from '../../support/suites.ts'
 
 const COOKIE = 'cluster'
 const HOUR_MS = 3_600_000
@@ -102,95 +103,103 @@ test('with the files of init, each release of a rolling update joins at boot, an
 const lossesOf = (pods: readonly AppPod[]) =>
   Promise.all(pods.map(async (pod) => Number(await pod.evaluate(NODEDOWNS))))
 
-test('a cookie rotation keeps the old pods connected, and ends with one cluster and no restart of a controller', {
-  skip: skipWithErlang,
-  timeout: 600_000,
-}, async (t) => {
-  const lab = await deployControllers(t, plane, { namespace: 'rotation', directory: directory.path, cookie: COOKIE })
-  const { kubelet } = lab
-  const old = await Promise.all([lab.startApp(), lab.startApp(), lab.startApp()])
-  for (const pod of old) await lab.untilReady(pod)
-  await lab.until('a cluster of the old pods', () => isCluster(old))
-  await lab.untilStatus({ readyReplicas: 2 })
-  const controllers = CONTROLLERS.map(kubelet.container)
+itInFullRun(
+  'a cookie rotation keeps the old pods connected, and ends with one cluster and no restart of a controller',
+  {
+    skip: skipWithErlang,
+    timeout: 600_000,
+  },
+  async (t) => {
+    const lab = await deployControllers(t, plane, { namespace: 'rotation', directory: directory.path, cookie: COOKIE })
+    const { kubelet } = lab
+    const old = await Promise.all([lab.startApp(), lab.startApp(), lab.startApp()])
+    for (const pod of old) await lab.untilReady(pod)
+    await lab.until('a cluster of the old pods', () => isCluster(old))
+    await lab.untilStatus({ readyReplicas: 2 })
+    const controllers = CONTROLLERS.map(kubelet.container)
 
-  // A new pod has the new cookie at once. A kubelet updates the file of a running pod up to a minute later.
-  await lab.setCookie('rotated')
-  const early = await lab.startApp()
-  assert.deepEqual([await hasJoined(early), await isCluster([early])], [false, true])
-  async function updateFile(name: string): Promise<void> {
-    const { syncVolumes, agent } = kubelet.container(name)
-    await syncVolumes()
-    await agent.says(/cookie_changed/)
-  }
-  // Each kubelet has its own schedule. One controller with the new cookie is enough, even if it is not the one that nodes call first.
-  await updateFile('rollcall-1')
-  await lab.until('the early pod to join', () => hasJoined(early))
-  await updateFile('rollcall-0')
+    // A new pod has the new cookie at once. A kubelet updates the file of a running pod up to a minute later.
+    await lab.setCookie('rotated')
+    const early = await lab.startApp()
+    assert.deepEqual([await hasJoined(early), await isCluster([early])], [false, true])
+    async function updateFile(name: string): Promise<void> {
+      const { syncVolumes, agent } = kubelet.container(name)
+      await syncVolumes()
+      await agent.says(/cookie_changed/)
+    }
+    // Each kubelet has its own schedule. One controller with the new cookie is enough, even if it is not the one that nodes call first.
+    await updateFile('rollcall-1')
+    await lab.until('the early pod to join', () => hasJoined(early))
+    await updateFile('rollcall-0')
 
-  const added: AppPod[] = []
-  while (old.length > 0) {
-    const pod = added.length === 0 ? early : await lab.startApp()
-    assert.ok(await hasJoined(pod), 'a later pod joins at boot')
-    await lab.untilReady(pod)
-    added.push(pod)
-    assert.deepEqual([await isCluster(old), await isCluster(added)], [true, true])
-    // Each old pod has lost only the pods that were deleted.
-    assert.deepEqual(await lossesOf(old), Array(old.length).fill(added.length - 1))
-    await old.shift()?.remove()
-    await lab.until('the old pods to lose the deleted one', () => isCluster(old))
-  }
+    const added: AppPod[] = []
+    while (old.length > 0) {
+      const pod = added.length === 0 ? early : await lab.startApp()
+      assert.ok(await hasJoined(pod), 'a later pod joins at boot')
+      await lab.untilReady(pod)
+      added.push(pod)
+      assert.deepEqual([await isCluster(old), await isCluster(added)], [true, true])
+      // Each old pod has lost only the pods that were deleted.
+      assert.deepEqual(await lossesOf(old), Array(old.length).fill(added.length - 1))
+      await old.shift()?.remove()
+      await lab.until('the old pods to lose the deleted one', () => isCluster(old))
+    }
 
-  for (const { get } of controllers)
-    await lab.until('a complete mesh', async () => (await get('/readyz')).status === 200)
-  assert.ok(await isCluster(added))
-  assert.deepEqual(await lossesOf(added), [0, 0, 0])
-  assert.deepEqual(CONTROLLERS.map(kubelet.container), controllers)
-  for (const { agent, readiness } of controllers) {
-    assert.deepEqual([agent.child.exitCode, agent.child.signalCode, readiness], [null, null, [false, true]])
-  }
-})
+    for (const { get } of controllers)
+      await lab.until('a complete mesh', async () => (await get('/readyz')).status === 200)
+    assert.ok(await isCluster(added))
+    assert.deepEqual(await lossesOf(added), [0, 0, 0])
+    assert.deepEqual(CONTROLLERS.map(kubelet.container), controllers)
+    for (const { agent, readiness } of controllers) {
+      assert.deepEqual([agent.child.exitCode, agent.child.signalCode, readiness], [null, null, [false, true]])
+    }
+  },
+)
 
-test('the controllers work while they wait for the app, and a wrong selector stops their rollout at the first replica', {
-  skip: skipWithErlang,
-  timeout: 600_000,
-}, async (t) => {
-  const lab = await deployControllers(t, plane, { namespace: 'selector', directory: directory.path, cookie: COOKIE })
-  const { kubelet } = lab
-  for (const name of CONTROLLERS) {
-    await lab.untilLookup(name)
-    assert.ok(await kubelet.container(name).hasStarted(), 'the startup probe passes without the app')
-    assert.equal((await kubelet.container(name).probe()).status, 503)
-    // An unready controller does not block a drain.
-    const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name } }
-    await plane.call('POST', `/api/v1/namespaces/selector/pods/${name}/eviction?dryRun=All`, eviction)
-  }
-  const first = await lab.startApp()
-  assert.ok(await hasJoined(first), 'the first pod joins at boot, through controllers that are not ready')
-  const pods = [first, await lab.startApp()]
-  await lab.untilStatus({ readyReplicas: 2 })
-  await lab.until('a cluster of two pods', () => isCluster(pods))
-  const working = kubelet.container('rollcall-0')
+itInFullRun(
+  'the controllers work while they wait for the app, and a wrong selector stops their rollout at the first replica',
+  {
+    skip: skipWithErlang,
+    timeout: 600_000,
+  },
+  async (t) => {
+    const lab = await deployControllers(t, plane, { namespace: 'selector', directory: directory.path, cookie: COOKIE })
+    const { kubelet } = lab
+    for (const name of CONTROLLERS) {
+      await lab.untilLookup(name)
+      assert.ok(await kubelet.container(name).hasStarted(), 'the startup probe passes without the app')
+      assert.equal((await kubelet.container(name).probe()).status, 503)
+      // An unready controller does not block a drain.
+      const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name } }
+      await plane.call('POST', `/api/v1/namespaces/selector/pods/${name}/eviction?dryRun=All`, eviction)
+    }
+    const first = await lab.startApp()
+    assert.ok(await hasJoined(first), 'the first pod joins at boot, through controllers that are not ready')
+    const pods = [first, await lab.startApp()]
+    await lab.untilStatus({ readyReplicas: 2 })
+    await lab.until('a cluster of two pods', () => isCluster(pods))
+    const working = kubelet.container('rollcall-0')
 
-  const misspelled = lab.config.replace('app=app', 'app=ap')
-  assert.notEqual(misspelled, lab.config)
-  await lab.rollOut(misspelled)
-  await lab.untilStatus({ replicas: 2, updatedReplicas: 1, readyReplicas: 1 })
-  await lab.untilLookup('rollcall-1')
-  const broken = kubelet.container('rollcall-1')
+    const misspelled = lab.config.replace('app=app', 'app=ap')
+    assert.notEqual(misspelled, lab.config)
+    await lab.rollOut(misspelled)
+    await lab.untilStatus({ replicas: 2, updatedReplicas: 1, readyReplicas: 1 })
+    await lab.untilLookup('rollcall-1')
+    const broken = kubelet.container('rollcall-1')
 
-  // One pod calls both controllers at boot. The other calls none, so only a source can find it.
-  pods.push(await lab.startApp())
-  assert.ok(await hasJoined(pods[2] ?? assert.fail()), 'a pod joins at boot while the rollout is stopped')
-  pods.push(await lab.startApp({ callsAtBoot: false }))
-  await lab.until('a cluster of four pods', () => isCluster(pods))
-  assert.deepEqual([(await broken.probe()).status, broken.readiness], [503, [false]])
-  await lab.untilStatus({ replicas: 2, updatedReplicas: 1, readyReplicas: 1 })
-  assert.equal(kubelet.container('rollcall-0'), working)
+    // One pod calls both controllers at boot. The other calls none, so only a source can find it.
+    pods.push(await lab.startApp())
+    assert.ok(await hasJoined(pods[2] ?? assert.fail()), 'a pod joins at boot while the rollout is stopped')
+    pods.push(await lab.startApp({ callsAtBoot: false }))
+    await lab.until('a cluster of four pods', () => isCluster(pods))
+    assert.deepEqual([(await broken.probe()).status, broken.readiness], [503, [false]])
+    await lab.untilStatus({ replicas: 2, updatedReplicas: 1, readyReplicas: 1 })
+    assert.equal(kubelet.container('rollcall-0'), working)
 
-  // A corrected config replaces both, and nobody has to delete the unready pod.
-  await lab.rollOut(`${lab.config}# corrected\n`)
-  await lab.untilStatus({ updatedReplicas: 2, readyReplicas: 2 })
-  assert.ok(await isCluster(pods))
-  assert.deepEqual(await lossesOf(pods), [0, 0, 0, 0])
-})
+    // A corrected config replaces both, and nobody has to delete the unready pod.
+    await lab.rollOut(`${lab.config}# corrected\n`)
+    await lab.untilStatus({ updatedReplicas: 2, readyReplicas: 2 })
+    assert.ok(await isCluster(pods))
+    assert.deepEqual(await lossesOf(pods), [0, 0, 0, 0])
+  },
+)

@@ -203,7 +203,7 @@ describe('a real API server', { skip, timeout: 1_200_000 }, () => {
     assert.ok(Math.max(...Object.values(waited)) <= MAX_BACKOFF_MS, JSON.stringify(waited))
   })
 
-  test('is listed again after a restore from backup, and after losing all data', async (t) => {
+  itInFullRun('is listed again after a restore from backup, and after losing all data', async (t) => {
     const namespace = await createNamespace(plane, 'backup', directory.path)
     await namespace.pod('app-0', { ips: ['10.77.4.10'] })
     const { shows, log } = watch(t, namespace)

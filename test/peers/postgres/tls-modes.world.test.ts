@@ -11,6 +11,7 @@ import { runCli, temporaryDirectory } from '../../support/cli-process.ts'
 import { setVariable } from '../../support/environment.ts'
 import { createFakeLog } from '../../support/fakes.ts'
 import { missingPrograms, postgresPrograms } from '../../support/programs.ts'
+import { itInFullRun } from '../../support/suites.ts'
 import { certificateFiles } from '../../support/tls-servers.ts'
 import { type Postgres, startPostgres } from './postgres.ts'
 
@@ -115,7 +116,7 @@ suite('The TLS modes of a PostgreSQL URL', { skip: missingPrograms('postgres', '
     assert.equal(await transportOf(`${both.url}?ssl=false`), 'plain')
   })
 
-  test('sslrootcert=system trusts the CAs of the system and of Node.js, and checks the host', async () => {
+  itInFullRun('sslrootcert=system trusts the CAs of the system and of Node.js, and checks the host', async () => {
     const { ca } = certificateFiles()
     const config = { topologies: { web: { sources: [{ postgres: { url: '${DATABASE_URL}' } }] } } }
     await writeFile(join(directory.path, 'rollcall.yaml'), JSON.stringify({ node: 'app@127.0.0.1', ...config }))

@@ -6,6 +6,7 @@ import { suite, type TestContext, test } from 'node:test'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { missingNamespaces, withResolvConf } from '../../../support/namespaces.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { startNamed } from '../../dns/named.ts'
 import type { Controller } from '../controller/controller-mesh.ts'
@@ -98,7 +99,7 @@ suite('A node boots alone', { skip, timeout: 900_000 }, () => {
     for (const { atStart } of nodes) assert.deepEqual(atStart, ALONE)
   })
 
-  test('if the controller is frozen before the proof, after it, or both', async (t) => {
+  itInFullRun('if the controller is frozen before the proof, after it, or both', async (t) => {
     const lab = await openBootLab(t)
     const controller = await controlWithoutDns(t, lab)
     // Long enough to be held before they give up, also on a busy machine.
@@ -121,7 +122,7 @@ suite('A node boots alone', { skip, timeout: 900_000 }, () => {
     assert.deepEqual(await losses(), ['0', '0'])
   })
 
-  test('if its packets to a member are dropped, and a healthy caller beside it joins', async (t) => {
+  itInFullRun('if its packets to a member are dropped, and a healthy caller beside it joins', async (t) => {
     const { lab, members, losses } = await startCluster(t)
     lab.network.split([lab.host(3)], [lab.host(2)])
     const [broken, healthy] = await Promise.all([lab.boot(3, { waitsS: 5 }), lab.boot(4)])
@@ -129,7 +130,7 @@ suite('A node boots alone', { skip, timeout: 900_000 }, () => {
     assert.deepEqual(await losses(), ['0', '0'])
   })
 
-  test('if the controller cannot dial it', async (t) => {
+  itInFullRun('if the controller cannot dial it', async (t) => {
     const { lab, controller } = await startCluster(t)
     // For the controller, this is an address of its own host.
     const node = await lab.boot(3, { name: 'app@127.0.0.2' })
@@ -146,7 +147,7 @@ suite('A node boots alone', { skip, timeout: 900_000 }, () => {
 })
 
 suite('A node boots with its peers', { skip, timeout: 900_000 }, () => {
-  test('if its packets to one of two controllers are dropped, whichever it calls first', async (t) => {
+  itInFullRun('if its packets to one of two controllers are dropped, whichever it calls first', async (t) => {
     const { lab, members } = await startCluster(t)
     lab.network.lose({ to: lab.host(4) })
     const names = [lab.bootName(), lab.bootName(4)]
@@ -157,19 +158,25 @@ suite('A node boots with its peers', { skip, timeout: 900_000 }, () => {
     }
   })
 
-  test('that still respond if a member is frozen, and does not count as joined while global waits for that member', async (t) => {
-    const { lab, controller, members } = await startCluster(t)
-    const caller = `app@${lab.host(3).address}`
-    await lab.list([...members.map(({ node }) => node), caller])
-    await controller.emits('nodeup', 2)
-    await members[1].freeze()
-    const booting = lab.boot(3, { waitsS: 20 })
-    await controller.emits('nodeup', ({ node }) => node === caller)
-    const call = await lab.observe(3)
-    assert.equal(await call('persistent_term, get, [rollcall_joined, false]'), 'false')
-    assert.deepEqual((await booting).atStart.peers, [members[0].node])
-    await until('the late mark', async () => (await call('persistent_term, get, [rollcall_joined, false]')) === 'true')
-  })
+  itInFullRun(
+    'that still respond if a member is frozen, and does not count as joined while global waits for that member',
+    async (t) => {
+      const { lab, controller, members } = await startCluster(t)
+      const caller = `app@${lab.host(3).address}`
+      await lab.list([...members.map(({ node }) => node), caller])
+      await controller.emits('nodeup', 2)
+      await members[1].freeze()
+      const booting = lab.boot(3, { waitsS: 20 })
+      await controller.emits('nodeup', ({ node }) => node === caller)
+      const call = await lab.observe(3)
+      assert.equal(await call('persistent_term, get, [rollcall_joined, false]'), 'false')
+      assert.deepEqual((await booting).atStart.peers, [members[0].node])
+      await until(
+        'the late mark',
+        async () => (await call('persistent_term, get, [rollcall_joined, false]')) === 'true',
+      )
+    },
+  )
 
   test('if the controller has just started, and if its DNS responds late', async (t) => {
     const lab = await openBootLab(t, { hosts: 6 })
@@ -196,24 +203,27 @@ suite('A node boots with its peers', { skip, timeout: 900_000 }, () => {
     assert.deepEqual((await lab.boot(2)).atStart, joined([member]))
   })
 
-  test('if new nodes have replaced those in the state file of a controller whose DNS responds late', async (t) => {
-    const lab = await openBootLab(t, { hosts: 6 })
-    const directory = await temporaryDirectory()
-    t.after(() => directory.remove())
-    const { named, topology } = await startDns(t, lab, [lab.host(1).address])
-    const options = { topology, agent: { state: join(directory.path, 'state.json') } }
-    await lab.startEpmd(1)
-    const earlier = await lab.control(options)
-    await earlier.emits('dial_failed')
-    await earlier.end()
+  itInFullRun(
+    'if new nodes have replaced those in the state file of a controller whose DNS responds late',
+    async (t) => {
+      const lab = await openBootLab(t, { hosts: 6 })
+      const directory = await temporaryDirectory()
+      t.after(() => directory.remove())
+      const { named, topology } = await startDns(t, lab, [lab.host(1).address])
+      const options = { topology, agent: { state: join(directory.path, 'state.json') } }
+      await lab.startEpmd(1)
+      const earlier = await lab.control(options)
+      await earlier.emits('dial_failed')
+      await earlier.end()
 
-    const member = await lab.boot(2, { calls: [] })
-    await named.update(`update add app.test. 0 A ${lab.host(2).address}`)
-    await named.pause()
-    await lab.control(options)
-    const booting = lab.boot(3)
-    await lab.watched(3)
-    named.resume()
-    assert.deepEqual((await booting).atStart, joined([member]))
-  })
+      const member = await lab.boot(2, { calls: [] })
+      await named.update(`update add app.test. 0 A ${lab.host(2).address}`)
+      await named.pause()
+      await lab.control(options)
+      const booting = lab.boot(3)
+      await lab.watched(3)
+      named.resume()
+      assert.deepEqual((await booting).atStart, joined([member]))
+    },
+  )
 })

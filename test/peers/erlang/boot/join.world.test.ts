@@ -11,6 +11,7 @@ import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { missingNamespaces, withResolvConf } from '../../../support/namespaces.ts'
 import { joinReleases, missingReleases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { type Controller, COOKIE } from '../controller/controller-mesh.ts'
 import { COUNT_NODEDOWN, NODEDOWNS, startEpmd } from '../erlang.ts'
@@ -70,7 +71,7 @@ for (const otp of joinReleases) {
       await bootThree(lab, () => ({ epmdPort: 1, flags: ['-erl_epmd_port', '9100'] }))
     })
 
-    test('over IPv6', async (t) => {
+    itInFullRun('over IPv6', async (t) => {
       const lab = await openBootLab(t, { otp, family: 6 })
       await lab.control()
       await bootThree(lab)
@@ -86,7 +87,7 @@ for (const otp of joinReleases) {
       await bootThree(lab, () => ({ flags }))
     })
 
-    test("with short names, on the controller's machine", async (t) => {
+    itInFullRun("with short names, on the controller's machine", async (t) => {
       const lab = await openBootLab(t, { otp, hosts: 1 })
       await lab.startEpmd(0)
       await lab.list(['n1@localhost', 'n2@localhost', 'n3@localhost'])
@@ -112,7 +113,7 @@ for (const otp of joinReleases) {
       assert.deepEqual((await lab.boot(2, { flags })).atStart, joined([first]))
     })
 
-    test('beside one member with connect_all false, which global never syncs with', async (t) => {
+    itInFullRun('beside one member with connect_all false, which global never syncs with', async (t) => {
       const lab = await openBootLab(t, { otp })
       await lab.control()
       const first = await lab.boot(1)
@@ -146,46 +147,52 @@ suite('The join at boot', { skip, timeout: 900_000 }, () => {
     )
   })
 
-  test('keeps a caller that no source lists, reports it after grace, and removes it only after a source has listed it', async (t) => {
-    const lab = await openBootLab(t)
-    const controller = await lab.control()
-    const [one, two] = [await lab.boot(1), await lab.boot(2)]
-    await lab.list([one.node, two.node])
-    await one.evaluate(COUNT_NODEDOWN)
-    const caller = await lab.boot(3)
-    await controller.emits('node_not_listed', ({ node }) => node === caller.node)
-    assert.deepEqual((await statusOf(controller)).unlisted, [caller.node])
-    assert.equal(await one.evaluate(NODEDOWNS), '0')
+  itInFullRun(
+    'keeps a caller that no source lists, reports it after grace, and removes it only after a source has listed it',
+    async (t) => {
+      const lab = await openBootLab(t)
+      const controller = await lab.control()
+      const [one, two] = [await lab.boot(1), await lab.boot(2)]
+      await lab.list([one.node, two.node])
+      await one.evaluate(COUNT_NODEDOWN)
+      const caller = await lab.boot(3)
+      await controller.emits('node_not_listed', ({ node }) => node === caller.node)
+      assert.deepEqual((await statusOf(controller)).unlisted, [caller.node])
+      assert.equal(await one.evaluate(NODEDOWNS), '0')
 
-    await lab.list([one.node, two.node, caller.node])
-    await until('the caller to be listed', async () => (await statusOf(controller)).unlisted === undefined)
-    await lab.list([one.node, two.node])
-    await until('the caller to be removed', async () => (await caller.evaluate('nodes()')) === '[]')
-  })
+      await lab.list([one.node, two.node, caller.node])
+      await until('the caller to be listed', async () => (await statusOf(controller)).unlisted === undefined)
+      await lab.list([one.node, two.node])
+      await until('the caller to be removed', async () => (await caller.evaluate('nodes()')) === '[]')
+    },
+  )
 
-  test('joins a node whose host lost power, and does not hold the grace period of its earlier incarnation against it', async (t) => {
-    const lab = await openBootLab(t)
-    // In a cluster of three, the plan keeps a missing node for `confirm`.
-    const controller = await lab.control({
-      topology: { policy: { disconnect: 'absent', grace: '2s', confirm: '10m' } },
-    })
-    const members = [await lab.boot(1), await lab.boot(2)]
-    const earlier = await lab.boot(3)
-    // The other name only shows that the controller has read the response without the earlier one.
-    for (const last of [earlier.node, `app@${lab.host(4).address}`]) {
-      await lab.list([...members.map(({ node }) => node), last])
-      await until(`${last} to be listed`, async () =>
-        (await statusOf(controller)).peers.some(({ node }) => node === last),
-      )
-    }
-    const reports = controller.events('node_not_listed').length
+  itInFullRun(
+    'joins a node whose host lost power, and does not hold the grace period of its earlier incarnation against it',
+    async (t) => {
+      const lab = await openBootLab(t)
+      // In a cluster of three, the plan keeps a missing node for `confirm`.
+      const controller = await lab.control({
+        topology: { policy: { disconnect: 'absent', grace: '2s', confirm: '10m' } },
+      })
+      const members = [await lab.boot(1), await lab.boot(2)]
+      const earlier = await lab.boot(3)
+      // The other name only shows that the controller has read the response without the earlier one.
+      for (const last of [earlier.node, `app@${lab.host(4).address}`]) {
+        await lab.list([...members.map(({ node }) => node), last])
+        await until(`${last} to be listed`, async () =>
+          (await statusOf(controller)).peers.some(({ node }) => node === last),
+        )
+      }
+      const reports = controller.events('node_not_listed').length
 
-    lab.host(3).reboot()
-    const epmd = await startEpmd({ port: EPMD_PORT, enter: lab.host(3).enter })
-    t.after(() => epmd.stop())
-    assert.deepEqual((await lab.boot(3)).atStart, joined(members))
-    assert.equal((await controller.emits('node_not_listed', reports + 1)).node, earlier.node)
-  })
+      lab.host(3).reboot()
+      const epmd = await startEpmd({ port: EPMD_PORT, enter: lab.host(3).enter })
+      t.after(() => epmd.stop())
+      assert.deepEqual((await lab.boot(3)).atStart, joined(members))
+      assert.equal((await controller.emits('node_not_listed', reports + 1)).node, earlier.node)
+    },
+  )
 
   test('serves no epmd unless the config says so, and accepts calls once one runs', async (t) => {
     const lab = await openBootLab(t)

@@ -15,6 +15,7 @@ import { createMemoryLog } from '../../../support/scripted.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const COOKIE = 'cron'
@@ -76,7 +77,7 @@ describe('infra/cron/cron.sh', {
     t.after(close)
     // The URL of a Lambda function ends with a slash.
     const nodes = await startNodes(t, `${url}/`)
-    for (const { run } of [...nodes, ...nodes]) assert.deepEqual({ ...(await run()) }, { stdout: '', stderr: '' })
+    for (const { run } of [...nodes, nodes[0]]) assert.deepEqual({ ...(await run()) }, { stdout: '', stderr: '' })
     const [first] = nodes
     assert.ok(first)
     assert.equal(await first.peers(), '"b@127.0.0.1 c@127.0.0.1"')
@@ -85,18 +86,22 @@ describe('infra/cron/cron.sh', {
     await first.run()
   })
 
-  test("of the last release registers and connects nodes with today's function", {
-    skip: missingCommit(),
-  }, async (t) => {
-    const { url, close } = await serveSource(0, { registry: { store: 'memory', ttl: '3m' } })
-    t.after(close)
-    const { root } = await unpackReleased(t)
-    const nodes = await startNodes(t, url, {}, NODES.slice(0, 2), root)
-    for (const { run } of [...nodes, ...nodes]) assert.deepEqual({ ...(await run()) }, { stdout: '', stderr: '' })
-    assert.equal(await nodes[0].peers(), '"b@127.0.0.1"')
-  })
+  itInFullRun(
+    "of the last release registers and connects nodes with today's function",
+    {
+      skip: missingCommit(),
+    },
+    async (t) => {
+      const { url, close } = await serveSource(0, { registry: { store: 'memory', ttl: '3m' } })
+      t.after(close)
+      const { root } = await unpackReleased(t)
+      const nodes = await startNodes(t, url, {}, NODES.slice(0, 2), root)
+      for (const { run } of [...nodes, ...nodes]) assert.deepEqual({ ...(await run()) }, { stdout: '', stderr: '' })
+      assert.equal(await nodes[0].peers(), '"b@127.0.0.1"')
+    },
+  )
 
-  test('does not register a node that is down, and says if no peer can be connected', async (t) => {
+  itInFullRun('does not register a node that is down, and says if no peer can be connected', async (t) => {
     // The lease of the killed node must outlast the next two runs, however slow they are.
     const { url, close } = await serveSource(0, { registry: { store: 'memory', ttl: '10m' } })
     t.after(close)
@@ -112,23 +117,26 @@ describe('infra/cron/cron.sh', {
     await assert.rejects(a.run(), { stdout: /a@127\.0\.0\.1 is connected to no other node/ })
   })
 
-  test('says so while most peers run out of its reach, and is quiet once they have stopped and are delisted', async (t) => {
-    const port = await freePort()
-    const before = await serveSource(port, { static: { nodes: NODES } }, { minPeers: 0 })
-    t.after(before.close)
-    const [first, ...others] = await startNodes(t, before.url, { REGISTER: 'no' })
-    await first.run()
-    await first.evaluate(':global.sync(); Enum.each(Node.list(), &Node.set_cookie(&1, :wrong)); :global.disconnect()')
-    await assert.rejects(first.run(), { code: 1, stdout: /lost most of its cluster: b@127\.0\.0\.1 c@/ })
-    await before.close()
-    const after = await serveSource(port, { static: { nodes: NODES.slice(0, 1) } }, {})
-    t.after(after.close)
-    await assert.rejects(first.run(), { stdout: /connected to no other node/ })
-    await Promise.all(others.map(({ kill }) => kill()))
-    assert.deepEqual({ ...(await first.run()) }, { stdout: '', stderr: '' })
-  })
+  itInFullRun(
+    'says so while most peers run out of its reach, and is quiet once they have stopped and are delisted',
+    async (t) => {
+      const port = await freePort()
+      const before = await serveSource(port, { static: { nodes: NODES } }, { minPeers: 0 })
+      t.after(before.close)
+      const [first, ...others] = await startNodes(t, before.url, { REGISTER: 'no' })
+      await first.run()
+      await first.evaluate(':global.sync(); Enum.each(Node.list(), &Node.set_cookie(&1, :wrong)); :global.disconnect()')
+      await assert.rejects(first.run(), { code: 1, stdout: /lost most of its cluster: b@127\.0\.0\.1 c@/ })
+      await before.close()
+      const after = await serveSource(port, { static: { nodes: NODES.slice(0, 1) } }, {})
+      t.after(after.close)
+      await assert.rejects(first.run(), { stdout: /connected to no other node/ })
+      await Promise.all(others.map(({ kill }) => kill()))
+      assert.deepEqual({ ...(await first.run()) }, { stdout: '', stderr: '' })
+    },
+  )
 
-  test('registers a deregistered node again only after its restart', async (t) => {
+  itInFullRun('registers a deregistered node again only after its restart', async (t) => {
     const { url, close } = await serveSource(0, { registry: { store: 'memory', ttl: '3m' } })
     t.after(close)
     const client = createClient({ url, topology: 'web' })

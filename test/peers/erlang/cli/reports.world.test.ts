@@ -8,6 +8,7 @@ import { after, before, describe, it } from 'node:test'
 import { runCli, startCli, temporaryDirectory } from '../../../support/cli-process.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
 
@@ -146,32 +147,36 @@ agent: { listen: "127.0.0.1:${port}", state: state.json }`,
   })
 }
 
-it('a controller reports no lost connection for the nodes that run, while most others are silent', {
-  skip: missingPrograms('erl', 'epmd'),
-}, async (t) => {
-  const epmd = await startEpmd()
-  const peers = await Promise.all([A, B].map((name) => startErl({ name, cookie: COOKIE, epmdPort: epmd.port })))
-  const silent = createServer((socket) => socket.on('error', () => undefined).resume()).listen(0, '127.0.0.1')
-  await once(silent, 'listening')
-  const address = { host: '127.0.0.1', port: (silent.address() as AddressInfo).port }
-  const others = ['x', 'y', 'z'].map((name) => ({ node: `${name}@127.0.0.1`, status: 'up', address }))
-  const directory = await temporaryDirectory({
-    list: JSON.stringify([...[A, B].map((node) => ({ node, status: 'up' })), ...others]),
-    'rollcall.yaml': `distribution: { beam: { mode: controller, cookie: ${COOKIE} } }
+itInFullRun(
+  'a controller reports no lost connection for the nodes that run, while most others are silent',
+  {
+    skip: missingPrograms('erl', 'epmd'),
+  },
+  async (t) => {
+    const epmd = await startEpmd()
+    const peers = await Promise.all([A, B].map((name) => startErl({ name, cookie: COOKIE, epmdPort: epmd.port })))
+    const silent = createServer((socket) => socket.on('error', () => undefined).resume()).listen(0, '127.0.0.1')
+    await once(silent, 'listening')
+    const address = { host: '127.0.0.1', port: (silent.address() as AddressInfo).port }
+    const others = ['x', 'y', 'z'].map((name) => ({ node: `${name}@127.0.0.1`, status: 'up', address }))
+    const directory = await temporaryDirectory({
+      list: JSON.stringify([...[A, B].map((node) => ({ node, status: 'up' })), ...others]),
+      'rollcall.yaml': `distribution: { beam: { mode: controller, cookie: ${COOKIE} } }
 topologies: { web: { policy: { dialTimeout: 1m }, sources: [{ exec: { command: [cat, list] } }] } }`,
-  })
-  const agent = startCli(['agent'], { cwd: directory.path, env: { ERL_EPMD_PORT: String(epmd.port) } })
-  t.after(async () => {
-    silent.close()
-    await Promise.all(peers.map((peer) => peer.kill()))
-    await epmd.stop()
-    await directory.remove()
-  })
-  try {
-    await agent.says(/"type":"formed"/)
-  } finally {
-    agent.child.kill('SIGTERM')
-  }
-  assert.doesNotMatch((await agent.ended).stderr, /connection_lost/)
-  assert.equal(await peers[0]?.evaluate('nodes()'), `['${B}']`)
-})
+    })
+    const agent = startCli(['agent'], { cwd: directory.path, env: { ERL_EPMD_PORT: String(epmd.port) } })
+    t.after(async () => {
+      silent.close()
+      await Promise.all(peers.map((peer) => peer.kill()))
+      await epmd.stop()
+      await directory.remove()
+    })
+    try {
+      await agent.says(/"type":"formed"/)
+    } finally {
+      agent.child.kill('SIGTERM')
+    }
+    assert.doesNotMatch((await agent.ended).stderr, /connection_lost/)
+    assert.equal(await peers[0]?.evaluate('nodes()'), `['${B}']`)
+  },
+)

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
-import { isFull } from '../../../support/suites.ts'
+import { isFull, itInFullRunOr } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { LAB_TEST, openLab } from '../controller/names-lab.ts'
 
@@ -37,8 +37,12 @@ const ROWS = [
   { name: 'every cookie wrong', fault: FAULTS.cookie, count: 2, healthy: 0, status: 1, once: 1 },
   { name: 'every epmd closed', fault: FAULTS.epmd, count: 2, healthy: 0, status: 1, once: 1 },
 ]
-// These vary the fault of another row.
+// These vary the fault of another row, or of the tests below.
 const ONLY_IN_FULL_RUN = new Set([
+  'closed distribution port',
+  'stopped',
+  'frozen',
+  'all dead',
   'distribution port that resets',
   'one of two stopped',
   'every cookie wrong',
@@ -202,36 +206,44 @@ describe('every reader agrees with the nodes', { concurrency: 2, skip: LAB_TEST.
   for (const basename of [undefined, 'app']) {
     const named = `${basename ? 'with' : 'without'} a basename`
 
-    test(`a cluster that freezes and dies beside its controller, ${named}`, LAB_TEST, async (t) => {
-      const lab = await openLab(t, 3)
-      const peers = await Promise.all(numbersTo(3).map((number) => lab.start(number, 'app')))
-      const controller = await lab.control({ basename })
-      await untilSettled(lab, { connected: 3, failing: 0 })
-      assert.equal((await controller.run('status', '--mesh')).code, 0)
-      await peers[2].freeze()
-      const [mesh, doctor] = await Promise.all([controller.run('status', '--mesh'), controller.run('doctor')])
-      assert.deepEqual([mesh.code, doctor.code], [1, 1], mesh.stdout + doctor.stdout)
-      assert.match(mesh.stdout, /^1 node does not respond\. The other 2 members/)
-      assert.match(await lab.get(`/readyz/${peers[2].node}`), /^503 /)
-      await Promise.all(peers.map((peer) => peer.kill()))
-      await untilSettled(lab, { connected: 0, failing: 3, code: 'not_registered' })
-      const { verdicts } = await readAgent(lab, controller, { nodes: peers.map(({ node }) => node), host: 0 })
-      assert.deepEqual(verdicts, NOTHING_WORKS)
-    })
+    itInFullRunOr(basename === undefined)(
+      `a cluster that freezes and dies beside its controller, ${named}`,
+      LAB_TEST,
+      async (t) => {
+        const lab = await openLab(t, 3)
+        const peers = await Promise.all(numbersTo(3).map((number) => lab.start(number, 'app')))
+        const controller = await lab.control({ basename })
+        await untilSettled(lab, { connected: 3, failing: 0 })
+        assert.equal((await controller.run('status', '--mesh')).code, 0)
+        await peers[2].freeze()
+        const [mesh, doctor] = await Promise.all([controller.run('status', '--mesh'), controller.run('doctor')])
+        assert.deepEqual([mesh.code, doctor.code], [1, 1], mesh.stdout + doctor.stdout)
+        assert.match(mesh.stdout, /^1 node does not respond\. The other 2 members/)
+        assert.match(await lab.get(`/readyz/${peers[2].node}`), /^503 /)
+        await Promise.all(peers.map((peer) => peer.kill()))
+        await untilSettled(lab, { connected: 0, failing: 3, code: 'not_registered' })
+        const { verdicts } = await readAgent(lab, controller, { nodes: peers.map(({ node }) => node), host: 0 })
+        assert.deepEqual(verdicts, NOTHING_WORKS)
+      },
+    )
 
-    test(`a round that knows a node from its state fails when its port closes, ${named}`, LAB_TEST, async (t) => {
-      const lab = await openLab(t, 3)
-      const peers = await Promise.all(numbersTo(3).map((number) => lab.start(number, 'app')))
-      const once = () => lab.run(['once'], { basename, agent: { state: join(lab.directory, 'state.json') } })
-      assert.equal((await once()).code, 0)
-      await FAULTS.port.apply(lab, 3)
-      await peers[2].evaluate('global:sync(), global:disconnect()')
-      await lab.untilFullMesh(peers.slice(0, 2))
-      const { code, stderr } = await once()
-      assert.equal(await peers[2].evaluate('nodes()'), '[]')
-      assert.equal(code, 1, stderr)
-      assert.match(stderr, /2 of 3 nodes connected.*10\.77\.0\.4.*epmd lists it/)
-    })
+    itInFullRunOr(basename !== undefined)(
+      `a round that knows a node from its state fails when its port closes, ${named}`,
+      LAB_TEST,
+      async (t) => {
+        const lab = await openLab(t, 3)
+        const peers = await Promise.all(numbersTo(3).map((number) => lab.start(number, 'app')))
+        const once = () => lab.run(['once'], { basename, agent: { state: join(lab.directory, 'state.json') } })
+        assert.equal((await once()).code, 0)
+        await FAULTS.port.apply(lab, 3)
+        await peers[2].evaluate('global:sync(), global:disconnect()')
+        await lab.untilFullMesh(peers.slice(0, 2))
+        const { code, stderr } = await once()
+        assert.equal(await peers[2].evaluate('nodes()'), '[]')
+        assert.equal(code, 1, stderr)
+        assert.match(stderr, /2 of 3 nodes connected.*10\.77\.0\.4.*epmd lists it/)
+      },
+    )
   }
 
   test('a sidecar whose node dies reports none of its former peers as ready', LAB_TEST, async (t) => {

@@ -5,6 +5,7 @@ import { describe, it } from 'node:test'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { responds, serveLoopback } from '../../../support/loopback.ts'
 import { joinReleases, missingReleases, releases } from '../../../support/otp.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { erlCall } from '../erl-call.ts'
 import type { Peer } from '../erlang.ts'
@@ -59,7 +60,7 @@ for (const otp of joinReleases) {
       }
     })
 
-    it('can count each event', async (t) => {
+    itInFullRun('can count each event', async (t) => {
       const lab = await openLab(t, otp)
       const [node] = await lab.cluster(
         [1],
@@ -73,7 +74,7 @@ for (const otp of joinReleases) {
       )
     })
 
-    it('stays after two leaves until its client restarts, beside a talking node', async (t) => {
+    itInFullRun('stays after two leaves until its client restarts, beside a talking node', async (t) => {
       const lab = await openLab(t, otp, SHORT_DRAIN)
       const [peer, node] = [await startShop(lab, 1), await lab.boot(2)]
       await lab.start(node, PATIENT)
@@ -125,7 +126,7 @@ for (const otp of joinReleases) {
       assert.equal(await lossesOf([peer]), 0)
     })
 
-    it('evicts a node without a client twice, and then warns', async (t) => {
+    itInFullRun('evicts a node without a client twice, and then warns', async (t) => {
       const plan = stubPlan({ lines: 'disconnect app@10.77.0.2 leaving\n', recheckMs: 100 })
       const lab = await openLab(t, otp, { listed: [], fetch: async () => new Response(plan) })
       const [node, bare] = await Promise.all([lab.boot(1), lab.boot(2)])

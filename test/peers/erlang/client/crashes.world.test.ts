@@ -4,7 +4,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { serveLoopback } from '../../../support/loopback.ts'
-import { releases } from '../../../support/otp.ts'
+import { joinReleases } from '../../../support/otp.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { soon, until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { labSuite, logOf, openLab, PATIENT, startAlone, statusOf, untilStatus } from './client-lab.ts'
@@ -21,7 +22,7 @@ async function kill(peer: Peer, name: string): Promise<void> {
   await until(`the restart of ${name}`, isBack, { hint: peer.output })
 }
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   describe(`the client on OTP ${otp}`, labSuite(otp), () => {
     it('works beside a handler that starts a failing task, calls status() or hangs', async (t) => {
       const lab = await openLab(t, otp)
@@ -59,7 +60,7 @@ for (const otp of releases) {
       assert.deepEqual([await statusOf(node, 'left'), await statusOf(node, 'ready')], ['true', 'false'])
     })
 
-    it('renews one lease while its other processes keep crashing, and says so', async (t) => {
+    itInFullRun('renews one lease while its other processes keep crashing, and says so', async (t) => {
       const ids: string[] = []
       const { url } = await serveLoopback(t, (request, response) => {
         if (request.method === 'DELETE') ids.push('deleted')
@@ -104,26 +105,29 @@ for (const otp of releases) {
       assert.match(await logOf(node), /stopping before the function/)
     })
 
-    it('connects although an OTP internal has changed, and warns once that the join is unchecked', async (t) => {
-      const lab = await openLab(t, otp, { listed: [1] })
-      const member = await lab.boot(1, { client: 'none' })
-      const changes = [
-        ['rollcall_handshake', 'net_kernel:allowed', 'net_kernel:removed', /undef in net_kernel:removed/],
-        ['rollcall_handshake', 'net_kernel:connecttime', 'net_kernel:removed', /undef in net_kernel:removed/],
-        ['rollcall_group', 'execute_call', 'removed', /calls over the hidden connection failed/],
-      ] as const
-      for (const [module, from, to, cause] of changes) {
-        const node = await lab.boot(2)
-        await loadChanged(node, module, [from, to])
-        await soon('the join', lab.start(node, PATIENT))
-        await node.evaluate(`erlang:disconnect_node('${member.node}')`)
-        await untilFullMesh([member, node])
-        const warnings = (await logOf(node)).match(/without the join check.*/g)
-        assert.equal(warnings.length, 1)
-        assert.match(warnings[0], cause)
-        await node.kill()
-      }
-    })
+    itInFullRun(
+      'connects although an OTP internal has changed, and warns once that the join is unchecked',
+      async (t) => {
+        const lab = await openLab(t, otp, { listed: [1] })
+        const member = await lab.boot(1, { client: 'none' })
+        const changes = [
+          ['rollcall_handshake', 'net_kernel:allowed', 'net_kernel:removed', /undef in net_kernel:removed/],
+          ['rollcall_handshake', 'net_kernel:connecttime', 'net_kernel:removed', /undef in net_kernel:removed/],
+          ['rollcall_group', 'execute_call', 'removed', /calls over the hidden connection failed/],
+        ] as const
+        for (const [module, from, to, cause] of changes) {
+          const node = await lab.boot(2)
+          await loadChanged(node, module, [from, to])
+          await soon('the join', lab.start(node, PATIENT))
+          await node.evaluate(`erlang:disconnect_node('${member.node}')`)
+          await untilFullMesh([member, node])
+          const warnings = (await logOf(node)).match(/without the join check.*/g)
+          assert.equal(warnings.length, 1)
+          assert.match(warnings[0], cause)
+          await node.kill()
+        }
+      },
+    )
 
     it('makes no check and does not warn with join_check => false', async (t) => {
       const lab = await openLab(t, otp, { listed: [1] })

@@ -4,10 +4,10 @@ import { createCluster, LOOPBACK, type TestCluster } from '../../../support/clus
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { COUNT_NODEDOWN, type Peer } from '../erlang.ts'
 import { lossesOf, startClient } from './erlang-client.ts'
-import { missingReleases, releases } from '../../../support/otp.ts'
+import { missingReleases, joinReleases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   describe(`the client for Erlang on OTP ${otp}`, { skip: missingReleases([otp]), timeout: 600_000 }, () => {
     const peers: Peer[] = []
     let cluster: TestCluster

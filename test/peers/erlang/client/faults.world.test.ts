@@ -22,6 +22,7 @@ import { freePort } from '../../../support/free-ports.ts'
 import { lossesOf, startClient } from './erlang-client.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { stubPlan } from './stub-plan.ts'
 
@@ -124,32 +125,35 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     assert.ok(without >= 2 && without <= 4, `${without} requests without it`)
   })
 
-  it('disconnects no node while the source behind the function fails, is empty, incomplete or malformed', async (t) => {
-    upstream.say(QUERY, ALL)
-    const url = await serveWeb(t, dns(), { disconnect: 'absent', grace: '500ms' })
-    const peers = await startNodes(t, ALL)
-    for (const peer of peers) await startClient(peer, `url => "${url}", topology => web`)
-    await untilFullMesh(peers)
-    for (const { evaluate } of peers) await evaluate(COUNT_NODEDOWN)
-    // Each fault lasts for 15 queries, three times as long as `grace`.
-    const faults: Record<string, (turn: number) => Parameters<Upstream['say']>[1]> = {
-      'an error': () => 'servfail',
-      'a timeout': () => 'silence',
-      'an empty answer': () => [],
-      'more than half of the nodes left out': () => [FIRST],
-      'another part of the nodes each time': (turn) => ALL.filter((_, index) => index !== turn % 3),
-      'a record that is no node': () => ['0.0.0.0', ...ALL],
-    }
-    for (const [fault, reply] of Object.entries(faults)) {
-      for (let turn = 0; turn < 15; turn++) {
-        upstream.say(QUERY, reply(turn))
-        await upstream.whenAsked(QUERY, upstream.asked(QUERY) + 1)
-      }
-      assert.equal(await lossesOf(peers), 0, fault)
+  itInFullRun(
+    'disconnects no node while the source behind the function fails, is empty, incomplete or malformed',
+    async (t) => {
       upstream.say(QUERY, ALL)
-    }
-    await untilFullMesh(peers)
-  })
+      const url = await serveWeb(t, dns(), { disconnect: 'absent', grace: '500ms' })
+      const peers = await startNodes(t, ALL)
+      for (const peer of peers) await startClient(peer, `url => "${url}", topology => web`)
+      await untilFullMesh(peers)
+      for (const { evaluate } of peers) await evaluate(COUNT_NODEDOWN)
+      // Each fault lasts for 15 queries, three times as long as `grace`.
+      const faults: Record<string, (turn: number) => Parameters<Upstream['say']>[1]> = {
+        'an error': () => 'servfail',
+        'a timeout': () => 'silence',
+        'an empty answer': () => [],
+        'more than half of the nodes left out': () => [FIRST],
+        'another part of the nodes each time': (turn) => ALL.filter((_, index) => index !== turn % 3),
+        'a record that is no node': () => ['0.0.0.0', ...ALL],
+      }
+      for (const [fault, reply] of Object.entries(faults)) {
+        for (let turn = 0; turn < 15; turn++) {
+          upstream.say(QUERY, reply(turn))
+          await upstream.whenAsked(QUERY, upstream.asked(QUERY) + 1)
+        }
+        assert.equal(await lossesOf(peers), 0, fault)
+        upstream.say(QUERY, ALL)
+      }
+      await untilFullMesh(peers)
+    },
+  )
 
   it('removes the one node that the sources no longer list, even one without a client, and brings it back', async (t) => {
     const last = '127.0.0.14'
@@ -210,28 +214,31 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     assert.equal(recipients, `['${peer.node}']`)
   })
 
-  it('stays out after it left, and its peers lose no other node and stop dialling it, while DNS still lists it', async (t) => {
-    upstream.say(QUERY, ALL)
-    const url = await serveWeb(t, dns())
-    const peers = await startNodes(t, ALL)
-    for (const peer of peers) await startClient(peer, `url => "${url}", topology => web`)
-    await untilFullMesh(peers)
-    const [leaver, ...others] = peers
-    assert.ok(leaver)
-    for (const { evaluate } of others) await evaluate(COUNT_NODEDOWN)
-    assert.equal(await leaver.evaluate('rollcall:leave()'), 'ok')
-    // Long enough for several plans of each client.
-    await upstream.whenAsked(QUERY, upstream.asked(QUERY) + 30)
-    await untilFullMesh(others)
-    assert.equal(await leaver.evaluate('nodes()'), '[]')
-    // On a busy machine a peer can connect it once more, and gets the notice then.
-    const losses = await lossesOf(others)
-    await upstream.whenAsked(QUERY, upstream.asked(QUERY) + 30)
-    assert.equal(await lossesOf(others), losses)
-    for (const { evaluate } of others) {
-      assert.equal(await evaluate('lists:usort(ets:tab2list(losses))'), `[{'${leaver.node}'}]`)
-    }
-  })
+  itInFullRun(
+    'stays out after it left, and its peers lose no other node and stop dialling it, while DNS still lists it',
+    async (t) => {
+      upstream.say(QUERY, ALL)
+      const url = await serveWeb(t, dns())
+      const peers = await startNodes(t, ALL)
+      for (const peer of peers) await startClient(peer, `url => "${url}", topology => web`)
+      await untilFullMesh(peers)
+      const [leaver, ...others] = peers
+      assert.ok(leaver)
+      for (const { evaluate } of others) await evaluate(COUNT_NODEDOWN)
+      assert.equal(await leaver.evaluate('rollcall:leave()'), 'ok')
+      // Long enough for several plans of each client.
+      await upstream.whenAsked(QUERY, upstream.asked(QUERY) + 30)
+      await untilFullMesh(others)
+      assert.equal(await leaver.evaluate('nodes()'), '[]')
+      // On a busy machine a peer can connect it once more, and gets the notice then.
+      const losses = await lossesOf(others)
+      await upstream.whenAsked(QUERY, upstream.asked(QUERY) + 30)
+      assert.equal(await lossesOf(others), losses)
+      for (const { evaluate } of others) {
+        assert.equal(await evaluate('lists:usort(ets:tab2list(losses))'), `[{'${leaver.node}'}]`)
+      }
+    },
+  )
 
   it('skips listed names that no Erlang node can have, says so, and is formed without them', async (t) => {
     const nodes = [`app@${FIRST}`, `app@${SECOND}`, `app@${THIRD}:4000`, 'app~1@localhost']

@@ -6,7 +6,7 @@ import { createHandler } from '../../../../functions/lambda-host.ts'
 import { openCluster } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { serveLoopback } from '../../../support/loopback.ts'
-import { missingReleases, releases } from '../../../support/otp.ts'
+import { missingReleases, joinReleases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import { eventOf } from '../../aws/lambda.ts'
 import { startClient } from './erlang-client.ts'
@@ -60,7 +60,7 @@ async function startNodes(t: TestContext, otp: string) {
   return await Promise.all([boot(A), boot(B)])
 }
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   describe(`behind a Lambda function URL, on OTP ${otp}`, { skip: missingReleases([otp]) }, () => {
     it('the client connects the members of one source while another hangs', async (t) => {
       const nodes = await startNodes(t, otp)

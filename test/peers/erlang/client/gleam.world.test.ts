@@ -8,7 +8,8 @@ import { promisify } from 'node:util'
 import { createClient } from '../../../../clients/typescript/client.ts'
 import { COOKIE, createCluster, LOOPBACK, type TestCluster } from '../../../support/cluster.ts'
 import { blocks, readDocument } from '../../../support/documents.ts'
-import { environmentOf, missingReleases, releases } from '../../../support/otp.ts'
+import { environmentOf, missingReleases, joinReleases } from '../../../support/otp.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { soon, until } from '../../../support/until.ts'
 import type { Epmd } from '../erlang.ts'
 import { startClient } from './erlang-client.ts'
@@ -48,7 +49,7 @@ function flagsOf(node: string): string {
   return `-name ${node} -setcookie ${COOKIE} -start_epmd false -kernel inet_dist_use_interface {127,0,0,1}`
 }
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   const skip = missingReleases([otp], 'gleam')
   describe(`the README's Gleam example on OTP ${otp}`, { skip, timeout: 600_000 }, () => {
     let cluster: TestCluster
@@ -107,7 +108,7 @@ for (const otp of releases) {
       await gleamRun(t).says(/supervisor started/)
     })
 
-    it('starts with a URL but without distribution', async (t) => {
+    itInFullRun('starts with a URL but without distribution', async (t) => {
       const app = gleamRun(t, { ROLLCALL_URL: url, ROLLCALL_TOKEN: TOKEN })
       await app.says(/supervisor started/)
       await app.says(/not distributed/)
@@ -120,7 +121,7 @@ for (const otp of releases) {
       assert.ok(!app.output().includes(TOKEN), app.output())
     })
 
-    it('starts without the token, and logs that the function refuses it', async (t) => {
+    itInFullRun('starts without the token, and logs that the function refuses it', async (t) => {
       const app = gleamRun(t, { ROLLCALL_URL: url, ERL_FLAGS: flagsOf('stranger@127.0.0.1') })
       await app.says(/supervisor started/)
       await app.says(/unauthenticated/)

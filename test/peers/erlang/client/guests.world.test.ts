@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
+import { itInFullRun, itInFullRunOr } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { filterPackets, labSuite, logOf, openLab, PATIENT, untilStatus } from './client-lab.ts'
 import { lossesOf } from './erlang-client.ts'
@@ -40,7 +41,7 @@ for (const otp of joinReleases) {
       assert.match(await logOf(added), new RegExp(`disconnected ${guest.node}, .* iex --hidden`))
     })
 
-    it('keeps a guest that can only dial out', async (t) => {
+    itInFullRun('keeps a guest that can only dial out', async (t) => {
       const { lab, members, guest, added } = await setUp(t)
       filterPackets(lab.host(GUEST), 'iifname eth0 tcp flags & (syn | ack) == syn drop')
       await lab.start(added, PATIENT)
@@ -48,14 +49,14 @@ for (const otp of joinReleases) {
       assert.equal(await lossesOf([...members, guest, added]), 0)
     })
 
-    it('keeps a hidden node that cannot reach the new one', async (t) => {
+    itInFullRun('keeps a hidden node that cannot reach the new one', async (t) => {
       const { lab, guest, added } = await setUp(t, { flags: ['-hidden'] })
       lab.split([GUEST], [NEW])
       await lab.start(added, PATIENT)
       assert.equal(await guest.evaluate('length(nodes(hidden))'), '2')
     })
 
-    it('is not held by a silent guest', async (t) => {
+    itInFullRun('is not held by a silent guest', async (t) => {
       const { lab, members, added } = await setUp(t)
       lab.split([GUEST], [1, 2, NEW])
       await lab.start(added, 'join_timeout => 0')
@@ -77,7 +78,7 @@ for (const otp of joinReleases) {
       ['makes the new node ready without a guest', 'shell', 'true'],
       ['leaves the new node unready without a node of its basename', 'app', 'false'],
     ]) {
-      it(`${title}, while a dead member holds up global`, async (t) => {
+      itInFullRunOr(isReady)(`${title}, while a dead member holds up global`, async (t) => {
         const { lab, added } = await setUp(t, { basename, allFlags: NO_TICKS })
         lab.split([2], [1, GUEST, NEW])
         lab.split([GUEST], [NEW])
@@ -104,7 +105,7 @@ for (const otp of joinReleases) {
       },
     }
     for (const [condition, cause] of Object.entries(holds)) {
-      it(`is held, and disconnects nobody, if ${condition}`, async (t) => {
+      itInFullRunOr(condition === 'a source fails')(`is held, and disconnects nobody, if ${condition}`, async (t) => {
         const made = await setUp(t)
         const { lab, members, guest, added } = made
         lab.split([GUEST], [NEW])

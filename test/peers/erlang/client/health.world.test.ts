@@ -110,28 +110,32 @@ describe("a function's health names each fault, and no rolling deploy", labSuite
     await until('the warning', () => logs().some(({ message }) => message.includes('"type":"cluster_degraded"')))
   })
 
-  it('on two Lambda instances with DynamoDB', {
-    skip: skip || missingLambda() || missingPrograms('moto_server'),
-  }, async (t) => {
-    const instances = await startLambdaPair(t)
-    await runFaults(
-      t,
-      instances.map((instance) => (path, init) => instance.fetch(path, init)),
-    )
+  itInFullRun(
+    'on two Lambda instances with DynamoDB',
+    {
+      skip: skip || missingLambda() || missingPrograms('moto_server'),
+    },
+    async (t) => {
+      const instances = await startLambdaPair(t)
+      await runFaults(
+        t,
+        instances.map((instance) => (path, init) => instance.fetch(path, init)),
+      )
 
-    await instances[0].fetch('/"type":"cluster_degraded"}')
-    const stack = await readFile(new URL('../../../../infra/aws/discovery-function.ts', import.meta.url), 'utf8')
-    const filter = new RegExp(/regexValue\('\$\.message', '=', '(.+)'\)/.exec(stack)[1])
-    const events = instances.flatMap((instance) =>
-      instance
-        .logs()
-        .match(/^{.*}$/gm)
-        .map((line) => JSON.parse(line)),
-    )
-    const counted = events.filter(({ message }) => filter.test(message))
-    assert.ok(counted.length > 0)
-    for (const { message } of counted) assert.match(JSON.parse(message).message, /^cluster degraded: /)
-  })
+      await instances[0].fetch('/"type":"cluster_degraded"}')
+      const stack = await readFile(new URL('../../../../infra/aws/discovery-function.ts', import.meta.url), 'utf8')
+      const filter = new RegExp(/regexValue\('\$\.message', '=', '(.+)'\)/.exec(stack)[1])
+      const events = instances.flatMap((instance) =>
+        instance
+          .logs()
+          .match(/^{.*}$/gm)
+          .map((line) => JSON.parse(line)),
+      )
+      const counted = events.filter(({ message }) => filter.test(message))
+      assert.ok(counted.length > 0)
+      for (const { message } of counted) assert.match(JSON.parse(message).message, /^cluster degraded: /)
+    },
+  )
 })
 
 describe("a client's report", labSuite(OTP), () => {

@@ -8,7 +8,7 @@ import { describe, it } from 'node:test'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { flooding, nowhere, responds, serveLoopback } from '../../../support/loopback.ts'
-import { missingReleases, releases } from '../../../support/otp.ts'
+import { missingReleases, joinReleases, releases } from '../../../support/otp.ts'
 import { serveProxy } from '../../../support/proxy-server.ts'
 import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
@@ -45,7 +45,7 @@ for (const otp of new Set([...releases, process.env.OTP ?? '27'])) {
   })
 }
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   describe(`the client's calls on OTP ${otp}`, { skip: missingReleases([otp]), concurrency: 3 }, () => {
     const limits = [
       ['plan', 'POST', '3600'],

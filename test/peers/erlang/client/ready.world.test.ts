@@ -4,6 +4,7 @@ import { describe, it } from 'node:test'
 import { openCluster } from '../../../support/cluster.ts'
 import { nowhere, responds, serveLoopback } from '../../../support/loopback.ts'
 import { joinReleases } from '../../../support/otp.ts'
+import { itInFullRun, itInFullRunOr } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { filterPackets, labSuite, logOf, openLab, PATIENT, startAlone, statusOf, untilStatus } from './client-lab.ts'
 import { startClient } from './erlang-client.ts'
@@ -52,7 +53,7 @@ for (const otp of joinReleases) {
       for (const node of unready) assert.equal(await statusOf(node, 'ready'), 'false', node.output())
     })
 
-    it('stays false in an outage while the join of a node without a plan is held', async (t) => {
+    itInFullRun('stays false in an outage while the join of a node without a plan is held', async (t) => {
       const lab = await openLab(t, otp, { listed: [1, 2, 3] })
       for (const member of await lab.cluster([1, 2])) await untilStatus(member, 'sources', /complete/)
       await lab.stopFunction()
@@ -67,17 +68,20 @@ for (const otp of joinReleases) {
       await untilStatus(held, 'ready', 'true')
     })
 
-    it('stays false beside a node with a lease whose firewall rejects epmd, until that node has gone', async (t) => {
-      const lab = await openLab(t, otp)
-      const [member] = await lab.cluster([1])
-      for (const host of [1, 2]) filterPackets(lab.host(host), 'iifname != "lo" tcp dport 4369 reject')
-      const added = await lab.boot(2)
-      await lab.start(added, PATIENT)
-      assert.match(await logOf(added), /has a lease, but its host refuses the connection/)
-      assert.deepEqual([await statusOf(member, 'ready'), await statusOf(added, 'ready')], ['true', 'false'])
-      await member.evaluate('rollcall:leave()')
-      await untilStatus(added, 'ready', 'true')
-    })
+    itInFullRun(
+      'stays false beside a node with a lease whose firewall rejects epmd, until that node has gone',
+      async (t) => {
+        const lab = await openLab(t, otp)
+        const [member] = await lab.cluster([1])
+        for (const host of [1, 2]) filterPackets(lab.host(host), 'iifname != "lo" tcp dport 4369 reject')
+        const added = await lab.boot(2)
+        await lab.start(added, PATIENT)
+        assert.match(await logOf(added), /has a lease, but its host refuses the connection/)
+        assert.deepEqual([await statusOf(member, 'ready'), await statusOf(added, 'ready')], ['true', 'false'])
+        await member.evaluate('rollcall:leave()')
+        await untilStatus(added, 'ready', 'true')
+      },
+    )
 
     it('stays false without register in a registry, and says so until it has a peer', async (t) => {
       const lab = await openLab(t, otp)
@@ -95,39 +99,45 @@ for (const otp of joinReleases) {
       [1, 2, 3],
       [1, 3],
     ]) {
-      it(`does not wait for a dead member, which the health names, with ${listed.join()} listed`, async (t) => {
-        const lab = await openLab(t, otp, { listed, flags: NO_TICKS })
-        const [survivor, dead] = await lab.cluster([1, 2])
-        await survivor.evaluate('global:sync()')
-        lab.split([2], [1, 3, 7])
-        // As a broadcasting application does, fill the buffer of the connection.
-        await survivor.evaluate(`spawn(fun Send() -> {replica, '${dead.node}'} ! <<0:800000>>, Send() end)`)
-        const added = await lab.boot(3)
-        await lab.start(added)
-        await untilStatus(added, 'ready', 'true')
-        assert.equal(await added.evaluate('nodes()'), `['${survivor.node}']`)
-        assert.equal(await statusOf(added, 'joined'), 'false')
-        const health = async () => JSON.parse((await lab.get('/v1/topologies/web/health')).body)
-        await until('the fault', async () => /does not respond/.test((await health()).message))
-        const { reasons, members } = await health()
-        assert.deepEqual(reasons[0].nodes, [dead.node])
-        assert.equal(members.find(({ node }) => node === added.node).status, 'connected')
-      })
+      itInFullRunOr(listed.length === 3)(
+        `does not wait for a dead member, which the health names, with ${listed.join()} listed`,
+        async (t) => {
+          const lab = await openLab(t, otp, { listed, flags: NO_TICKS })
+          const [survivor, dead] = await lab.cluster([1, 2])
+          await survivor.evaluate('global:sync()')
+          lab.split([2], [1, 3, 7])
+          // As a broadcasting application does, fill the buffer of the connection.
+          await survivor.evaluate(`spawn(fun Send() -> {replica, '${dead.node}'} ! <<0:800000>>, Send() end)`)
+          const added = await lab.boot(3)
+          await lab.start(added)
+          await untilStatus(added, 'ready', 'true')
+          assert.equal(await added.evaluate('nodes()'), `['${survivor.node}']`)
+          assert.equal(await statusOf(added, 'joined'), 'false')
+          const health = async () => JSON.parse((await lab.get('/v1/topologies/web/health')).body)
+          await until('the fault', async () => /does not respond/.test((await health()).message))
+          const { reasons, members } = await health()
+          assert.deepEqual(reasons[0].nodes, [dead.node])
+          assert.equal(members.find(({ node }) => node === added.node).status, 'connected')
+        },
+      )
     }
 
-    it('stays false beside a dead member while a running one is missing, or minPeers is not met', async (t) => {
-      async function assertUnready(web: object, unreachable: number[]): Promise<void> {
-        const lab = await openLab(t, otp, { web, flags: NO_TICKS })
-        for (const member of await lab.cluster([1, 2, 3])) await member.evaluate('global:sync()')
-        lab.split([3], [1, 2, 4, 7])
-        for (const host of unreachable) lab.split([4], [host])
-        const added = await lab.boot(4)
-        await lab.start(added, 'join_check => false')
-        await untilStatus(added, 'troubles', /global:sync waits/)
-        assert.equal(await statusOf(added, 'ready'), 'false')
-      }
-      await Promise.all([assertUnready({}, [2]), assertUnready({ policy: { minPeers: 3 } }, [])])
-    })
+    itInFullRun(
+      'stays false beside a dead member while a running one is missing, or minPeers is not met',
+      async (t) => {
+        async function assertUnready(web: object, unreachable: number[]): Promise<void> {
+          const lab = await openLab(t, otp, { web, flags: NO_TICKS })
+          for (const member of await lab.cluster([1, 2, 3])) await member.evaluate('global:sync()')
+          lab.split([3], [1, 2, 4, 7])
+          for (const host of unreachable) lab.split([4], [host])
+          const added = await lab.boot(4)
+          await lab.start(added, 'join_check => false')
+          await untilStatus(added, 'troubles', /global:sync waits/)
+          assert.equal(await statusOf(added, 'ready'), 'false')
+        }
+        await Promise.all([assertUnready({}, [2]), assertUnready({ policy: { minPeers: 3 } }, [])])
+      },
+    )
 
     it('is true with neither distribution nor a URL or with ignore, and false with only one of the two', async (t) => {
       const { boot } = await openCluster(t, { otp })

@@ -6,6 +6,7 @@ import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { startNamed } from '../../dns/named.ts'
 import type { Peer } from '../erlang.ts'
 import {
@@ -57,20 +58,23 @@ for (const otp of joinReleases) {
       await untilFullMesh([first, second, restarted])
     })
 
-    it('reconnects two nodes that restart in turn while the function is down, or knows no member', async (t) => {
-      const lab = await openLab(t, otp, { listed: [1, 2] })
-      const peers = await lab.cluster([1, 2])
-      const sources = [{ http: { url: 'http://127.0.0.1:9000/nodes', node: '{node}' } }]
-      for (const beginOutage of [lab.stopFunction, () => lab.startFunction({ web: { sources } })]) {
-        await beginOutage()
-        for (const index of [1, 0]) {
-          await peers[index].kill()
-          peers[index] = await lab.boot(index + 1)
-          await lab.start(peers[index])
-          await untilFullMesh(peers)
+    itInFullRun(
+      'reconnects two nodes that restart in turn while the function is down, or knows no member',
+      async (t) => {
+        const lab = await openLab(t, otp, { listed: [1, 2] })
+        const peers = await lab.cluster([1, 2])
+        const sources = [{ http: { url: 'http://127.0.0.1:9000/nodes', node: '{node}' } }]
+        for (const beginOutage of [lab.stopFunction, () => lab.startFunction({ web: { sources } })]) {
+          await beginOutage()
+          for (const index of [1, 0]) {
+            await peers[index].kill()
+            peers[index] = await lab.boot(index + 1)
+            await lab.start(peers[index])
+            await untilFullMesh(peers)
+          }
         }
-      }
-    })
+      },
+    )
 
     it('redials a peer that connected while the client was starting, although no plan names it', async (t) => {
       const lab = await openLab(t, otp, { listed: [1, 2] })
@@ -86,29 +90,33 @@ for (const otp of joinReleases) {
       await untilFullMesh([starting, await lab.boot(2, { client: 'none' })])
     })
 
-    it('reaches the function past a silent DNS server, and a dead or broken address', {
-      skip: missingPrograms('named'),
-    }, async (t) => {
-      const lab = await openLab(t, otp)
-      const zones = { 'lab.test': [`function A ${lab.host(7).address}`] }
-      const named = await startNamed({ zones, host: lab.host(5), port: 53 })
-      t.after(() => named.stop())
-      lab.network.lose({ to: lab.host(6) })
-      const peers = await Promise.all([lab.boot(1, { nameservers: [6, 5] }), lab.boot(2), lab.boot(3)])
-      const [, pastDead, pastBroken] = peers
-      // The system's resolver would sort the addresses.
-      const resolveTo = (...numbers: number[]) => `inet_db:set_lookup([file]),
+    itInFullRun(
+      'reaches the function past a silent DNS server, and a dead or broken address',
+      {
+        skip: missingPrograms('named'),
+      },
+      async (t) => {
+        const lab = await openLab(t, otp)
+        const zones = { 'lab.test': [`function A ${lab.host(7).address}`] }
+        const named = await startNamed({ zones, host: lab.host(5), port: 53 })
+        t.after(() => named.stop())
+        lab.network.lose({ to: lab.host(6) })
+        const peers = await Promise.all([lab.boot(1, { nameservers: [6, 5] }), lab.boot(2), lab.boot(3)])
+        const [, pastDead, pastBroken] = peers
+        // The system's resolver would sort the addresses.
+        const resolveTo = (...numbers: number[]) => `inet_db:set_lookup([file]),
         Addresses = [${numbers.map((number) => `{${lab.host(number).address.replaceAll('.', ',')}}`).join()}],
         [inet_db:add_host(Address, ["function.lab.test"]) || Address <- Addresses],
         {ok, Addresses} = inet:getaddrs("function.lab.test", inet)`
-      await pastDead.evaluate(resolveTo(6, 7))
-      await pastBroken.evaluate(resolveTo(3, 7))
-      await pastBroken.evaluate(`{ok, Silent} = gen_tcp:listen(8787, [{backlog, 1000}]),
+        await pastDead.evaluate(resolveTo(6, 7))
+        await pastBroken.evaluate(resolveTo(3, 7))
+        await pastBroken.evaluate(`{ok, Silent} = gen_tcp:listen(8787, [{backlog, 1000}]),
         gen_tcp:controlling_process(Silent, spawn(timer, sleep, [infinity]))`)
-      await Promise.all(peers.map((peer) => lab.start(peer, 'url => "http://function.lab.test:8787"')))
-      await untilFullMesh(peers)
-      await untilAll(peers, 'troubles', '#{}')
-    })
+        await Promise.all(peers.map((peer) => lab.start(peer, 'url => "http://function.lab.test:8787"')))
+        await untilFullMesh(peers)
+        await untilAll(peers, 'troubles', '#{}')
+      },
+    )
 
     it('redials no node that left or was removed, and keeps minPeers, while the function is down', async (t) => {
       const web = { ...FAST_REMOVAL, policy: { ...FAST_REMOVAL.policy, minPeers: 2 } }
@@ -143,7 +151,7 @@ for (const otp of joinReleases) {
       assert.equal(await lossesOf([first]), leavers.length)
     })
 
-    it('registers again when its token gets back the scope whose lack made it leave', async (t) => {
+    itInFullRun('registers again when its token gets back the scope whose lack made it leave', async (t) => {
       const web = { ...FAST_REMOVAL, sources: [{ registry: { ttl: '6s' } }] }
       const lab = await openLab(t, otp, { web, auth: [tokenEntry('members'), tokenEntry('other')] })
       const members = await lab.cluster([1, 2, 3], {}, 'token => members')
@@ -160,7 +168,7 @@ for (const otp of joinReleases) {
       await untilAll([...members, other], 'troubles', '#{}')
     })
 
-    it('drops the error of a dial when the node connects by itself, or is no longer listed', async (t) => {
+    itInFullRun('drops the error of a dial when the node connects by itself, or is no longer listed', async (t) => {
       const lab = await openLab(t, otp, { listed: [1, 2, 3, 4], web: FAST_REMOVAL })
       const [first] = await lab.cluster([1, 2])
       await untilStatus(first, 'troubles', /(?=.*epmd at 10\.77\.0\.3)(?=.*epmd at 10\.77\.0\.4)/)
@@ -185,7 +193,7 @@ for (const otp of joinReleases) {
       assert.equal(await statusOf(first, 'troubles'), '#{}')
     })
 
-    it('logs a wrong cookie once, also after a warning about the closed port of that node', async (t) => {
+    itInFullRun('logs a wrong cookie once, also after a warning about the closed port of that node', async (t) => {
       const lab = await openLab(t, otp, { listed: [1, 2], web: FAST_REMOVAL })
       const [first] = await Promise.all([lab.boot(1), lab.boot(2, { client: 'none', cookie: 'wrong' })])
       const openPort = filterPackets(lab.host(2), 'tcp dport != 4369 reject with tcp reset')

@@ -8,6 +8,7 @@ import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { defaultRelease as otp } from '../../../support/otp.ts'
 import { missingCommit } from '../../../support/released-source.ts'
 import { complete, createMemoryLog, createScripted, topologiesOf } from '../../../support/scripted.ts'
+import { itInFullRun, itInFullRunOr } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { failedDials, labSuite, logOf, openLab, PATIENT, statusOf, untilDialsFail, untilStatus } from './client-lab.ts'
@@ -100,18 +101,21 @@ describe('a registered client', labSuite(otp), () => {
     assert.ok(!requests.includes('GET'), requests.join())
   })
 
-  it('only renews beside a wrong cookie, which the health names, and connects when it is corrected', async (t) => {
-    const { lab, requests, untilRest, health } = await setUp(t)
-    const peers = await lab.cluster([1, 2])
-    const wrong = await lab.boot(3, { cookie: 'wrong' })
-    await lab.start(wrong)
-    await untilStatus(wrong, 'sources', /"registry">> => <<"complete/)
-    await untilRest(3)
-    assert.match((await health()).message, /is out .*cookie_rejected/)
-    await wrong.evaluate(`erlang:set_cookie(${COOKIE})`)
-    await untilFullMesh([...peers, wrong])
-    assert.ok(!requests.includes('GET'), requests.join())
-  })
+  itInFullRun(
+    'only renews beside a wrong cookie, which the health names, and connects when it is corrected',
+    async (t) => {
+      const { lab, requests, untilRest, health } = await setUp(t)
+      const peers = await lab.cluster([1, 2])
+      const wrong = await lab.boot(3, { cookie: 'wrong' })
+      await lab.start(wrong)
+      await untilStatus(wrong, 'sources', /"registry">> => <<"complete/)
+      await untilRest(3)
+      assert.match((await health()).message, /is out .*cookie_rejected/)
+      await wrong.evaluate(`erlang:set_cookie(${COOKIE})`)
+      await untilFullMesh([...peers, wrong])
+      assert.ok(!requests.includes('GET'), requests.join())
+    },
+  )
 
   it('learns from its renewals of a listed node without a client, and of a new policy', async (t) => {
     const { lab, second, deploy, untilRest } = await setUp(t)
@@ -151,7 +155,7 @@ describe('a registered client', labSuite(otp), () => {
     await untilStatus(one, 'troubles', '#{}')
   })
 
-  it('logs no warning if a deploy of the function fails one call of each kind', async (t) => {
+  itInFullRun('logs no warning if a deploy of the function fails one call of each kind', async (t) => {
     const { lab, front, untilRest } = await setUp(t)
     const [one] = await lab.cluster([1])
     const methods = new Set(['PUT', 'POST'])
@@ -182,7 +186,7 @@ describe('between two renewals, a member', labSuite(otp), () => {
   const untilPeers = (peer: Peer, count: number) =>
     until(`${count} peers`, async () => (await peer.evaluate('length(nodes())')) === String(count))
 
-  it('sends no request for a crash loop, a stop or a kill', async (t) => {
+  itInFullRun('sends no request for a crash loop, a stop or a kill', async (t) => {
     const { lab, settled, betweenRenewals, untilRest } = await setUp(t)
     const [one] = await settled([1, 2])
     const [stopped, killed] = await Promise.all([3, 4].map((number) => lab.boot(number)))
@@ -259,7 +263,7 @@ describe('between two renewals, a member', labSuite(otp), () => {
 })
 
 describe('a removal that is not carried out', labSuite(otp), () => {
-  it('is tried again without plans, and is a warning only then', async (t) => {
+  itInFullRun('is tried again without plans, and is a warning only then', async (t) => {
     const { lab, second, deploy, settled, untilRest } = await setUp(t)
     deploy({ disconnect: 'absent', drain: '1s' })
     const [one] = await settled([1])
@@ -284,28 +288,32 @@ describe('a removal that is not carried out', labSuite(otp), () => {
 describe('a client that does not register', labSuite(otp), () => {
   for (const client of ['current', 'released'] as const) {
     const skip = client === 'released' && missingCommit()
-    it(`long-polls after its node has left, and rejoins when that is listed again: ${client}`, { skip }, async (t) => {
-      const { lab, second, deploy, requests } = await setUp(t, { hasRegistry: false })
-      deploy({ disconnect: 'absent', drain: '1s' }, { interval: '1s' })
-      const [peer, node] = await Promise.all([lab.boot(1, { client: 'none' }), lab.boot(2, { client })])
-      second.say(complete(peer.node, node.node))
-      await lab.start(node, 'register => false')
-      await untilFullMesh([peer, node])
-      const leaving = { node: node.node, status: 'leaving' }
-      second.say(complete(peer.node, leaving))
-      await untilStatus(node, 'left', 'true')
+    itInFullRunOr(client === 'current')(
+      `long-polls after its node has left, and rejoins when that is listed again: ${client}`,
+      { skip },
+      async (t) => {
+        const { lab, second, deploy, requests } = await setUp(t, { hasRegistry: false })
+        deploy({ disconnect: 'absent', drain: '1s' }, { interval: '1s' })
+        const [peer, node] = await Promise.all([lab.boot(1, { client: 'none' }), lab.boot(2, { client })])
+        second.say(complete(peer.node, node.node))
+        await lab.start(node, 'register => false')
+        await untilFullMesh([peer, node])
+        const leaving = { node: node.node, status: 'leaving' }
+        second.say(complete(peer.node, leaving))
+        await untilStatus(node, 'left', 'true')
 
-      // This change ends any long poll from before the leave.
-      const before = requests.length
-      second.say(complete(peer.node, lab.name(3), leaving))
-      await until('a new long poll', () => requests.includes('GET', before))
-      second.say(complete(peer.node, node.node))
-      await untilFullMesh([peer, node])
-      assert.equal(await statusOf(node, 'left'), 'false')
-    })
+        // This change ends any long poll from before the leave.
+        const before = requests.length
+        second.say(complete(peer.node, lab.name(3), leaving))
+        await until('a new long poll', () => requests.includes('GET', before))
+        second.say(complete(peer.node, node.node))
+        await untilFullMesh([peer, node])
+        assert.equal(await statusOf(node, 'left'), 'false')
+      },
+    )
   }
 
-  it('redials a wrong cookie without plans, and makes no long poll on a host that has none', async (t) => {
+  itInFullRun('redials a wrong cookie without plans, and makes no long poll on a host that has none', async (t) => {
     const { lab, second, requests } = await setUp(t, { hasLongPoll: false, hasRegistry: false })
     second.say(complete(lab.name(1), lab.name(2)))
     await lab.boot(2, { client: 'none', cookie: 'wrong' })

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { ACKNOWLEDGE_LATE, HOLD_LOCK, provokeStaleLock } from '../hanging-sync.ts'
@@ -67,7 +68,7 @@ for (const otp of joinReleases) {
       }
     })
 
-    it('raises no alarm for a peer that never syncs by design', async (t) => {
+    itInFullRun('raises no alarm for a peer that never syncs by design', async (t) => {
       const lab = await openLab(t, otp, { listed: [1, 2] })
       const [node] = await lab.cluster([1])
       await untilStatus(node, 'joined', 'true')
@@ -100,7 +101,7 @@ for (const otp of joinReleases) {
       assert.equal(await peer.evaluate('global:registered_names()'), '[]')
     })
 
-    it('releases a stale lock with one disconnect, and says so', async (t) => {
+    itInFullRun('releases a stale lock with one disconnect, and says so', async (t) => {
       const { peers } = await setUp(t, [1, 2])
       await provokeStaleLock(peers[0], peers[1])
       assert.equal(await peers[0].evaluate('global:register_name(name, self())'), 'yes')

@@ -6,6 +6,7 @@ import { COOKIE } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
 import { missingCommit, unpackReleased } from '../../../support/released-source.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { filterPackets, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
 import { HOLD_NEXT_DIAL, lossesOf } from './erlang-client.ts'
@@ -32,7 +33,7 @@ for (const otp of joinReleases) {
       assert.equal(await lossesOf(peers), 0)
     })
 
-    it('through such a firewall, although the member that has to dial is slower than global', async (t) => {
+    itInFullRun('through such a firewall, although the member that has to dial is slower than global', async (t) => {
       // The new node is not listed, so it makes the check itself.
       const lab = await openLab(t, otp, { listed: [1, 2] })
       const [slow, contact] = await lab.cluster([1, 2])
@@ -84,7 +85,7 @@ for (const otp of joinReleases) {
       }
     })
 
-    it('a hidden node that only some members reach', async (t) => {
+    itInFullRun('a hidden node that only some members reach', async (t) => {
       const lab = await openLab(t, otp, { listed: [1, 2, 3] })
       const members = await lab.cluster([1, 2])
       lab.split([3], [1])
@@ -93,7 +94,7 @@ for (const otp of joinReleases) {
       assert.equal(await lossesOf(members), 0)
     })
 
-    it('the members that it reaches, with -connect_all false', async (t) => {
+    itInFullRun('the members that it reaches, with -connect_all false', async (t) => {
       const lab = await openLab(t, otp, { flags: ['-connect_all', 'false'] })
       for (const number of [1, 2]) await lab.start(await lab.boot(number), PATIENT)
       lab.split([3], [1])
@@ -102,7 +103,7 @@ for (const otp of joinReleases) {
       assert.equal(await added.evaluate('nodes()'), `['${lab.name(2)}']`)
     })
 
-    it('although it cannot reach a shell that is connected to a member', async (t) => {
+    itInFullRun('although it cannot reach a shell that is connected to a member', async (t) => {
       const lab = await openLab(t, otp)
       const [member] = await lab.cluster([1])
       const shell = await lab.boot(2, { client: 'none', flags: ['-connect_all', 'false'] })

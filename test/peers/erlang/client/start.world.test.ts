@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { joinReleases } from '../../../support/otp.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { soon, until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { type Lab, labSuite, openLab, PATIENT, statusOf, untilStatus } from './client-lab.ts'
@@ -53,34 +54,40 @@ for (const otp of joinReleases) {
       await untilStatus(first, 'joined', 'true')
     })
 
-    it('returns with the running peers while a member is frozen, and has joined once that is gone', async (t) => {
-      const lab = await openLab(t, otp, { flags: ['-kernel', 'net_ticktime', '3600'] })
-      const [frozen, ...running] = await lab.cluster([1, 2, 3])
-      await frozen.freeze()
-      const added = await lab.boot(4)
-      assert.deepEqual(await seenAtStart(lab, added), { peers: 2, hasLeader: false, joined: false })
-      await frozen.kill()
-      await untilStatus(added, 'joined', 'true')
-      await untilFullMesh([...running, added])
-    })
+    itInFullRun(
+      'returns with the running peers while a member is frozen, and has joined once that is gone',
+      async (t) => {
+        const lab = await openLab(t, otp, { flags: ['-kernel', 'net_ticktime', '3600'] })
+        const [frozen, ...running] = await lab.cluster([1, 2, 3])
+        await frozen.freeze()
+        const added = await lab.boot(4)
+        assert.deepEqual(await seenAtStart(lab, added), { peers: 2, hasLeader: false, joined: false })
+        await frozen.kill()
+        await untilStatus(added, 'joined', 'true')
+        await untilFullMesh([...running, added])
+      },
+    )
 
-    it('has not joined with one peer while a node refuses it and the last dial may be refused too', async (t) => {
-      const lab = await openLab(t, otp, { listed: [1, 2, 3, 4], flags: ['-kernel', 'net_setuptime', '120'] })
-      const [, slow] = await Promise.all([lab.boot(1), lab.boot(2)])
-      const [partner, added] = await Promise.all([3, 4].map((number) => lab.boot(number, { cookie: 'another' })))
-      await added.evaluate(`true = net_kernel:connect_node('${partner.node}'), global:sync()`)
-      // The client would otherwise wait a moment for the last dial in any case.
-      await loadChanged(added, 'rollcall_start', ['min(Timeout div 20, ?MAX_WAIT)', '0'])
-      await slow.freeze()
-      const start = seenAtStart(lab, added, `${PATIENT}, join_check => false`)
-      await untilStatus(added, 'troubles', /cookie/)
-      await added.evaluate('erlang:trace_pattern({rollcall_join, progress, 0}, true, [call_count])')
-      const isDecided = `{call_count, Polls} = erlang:trace_info({rollcall_join, progress, 0}, call_count),
+    itInFullRun(
+      'has not joined with one peer while a node refuses it and the last dial may be refused too',
+      async (t) => {
+        const lab = await openLab(t, otp, { listed: [1, 2, 3, 4], flags: ['-kernel', 'net_setuptime', '120'] })
+        const [, slow] = await Promise.all([lab.boot(1), lab.boot(2)])
+        const [partner, added] = await Promise.all([3, 4].map((number) => lab.boot(number, { cookie: 'another' })))
+        await added.evaluate(`true = net_kernel:connect_node('${partner.node}'), global:sync()`)
+        // The client would otherwise wait a moment for the last dial in any case.
+        await loadChanged(added, 'rollcall_start', ['min(Timeout div 20, ?MAX_WAIT)', '0'])
+        await slow.freeze()
+        const start = seenAtStart(lab, added, `${PATIENT}, join_check => false`)
+        await untilStatus(added, 'troubles', /cookie/)
+        await added.evaluate('erlang:trace_pattern({rollcall_join, progress, 0}, true, [call_count])')
+        const isDecided = `{call_count, Polls} = erlang:trace_info({rollcall_join, progress, 0}, call_count),
         Polls > 10 orelse maps:get(joined, rollcall:status())`
-      await until('several polls of the dials', async () => (await added.evaluate(isDecided)) === 'true')
-      slow.signal('SIGCONT')
-      assert.deepEqual(await start, { peers: 1, hasLeader: false, joined: false })
-    })
+        await until('several polls of the dials', async () => (await added.evaluate(isDecided)) === 'true')
+        slow.signal('SIGCONT')
+        assert.deepEqual(await start, { peers: 1, hasLeader: false, joined: false })
+      },
+    )
 
     it('has not joined while global cannot sync, even after a reconnect, and has once it can', async (t) => {
       const lab = await openLab(t, otp)
@@ -104,7 +111,7 @@ for (const otp of joinReleases) {
       assert.equal(await added.evaluate('is_pid(global:whereis_name(leader))'), 'true')
     })
 
-    it("waits for its peer's peers after a sync that took long", async (t) => {
+    itInFullRun("waits for its peer's peers after a sync that took long", async (t) => {
       const lab = await openLab(t, otp, { listed: [1] })
       const [member, unlisted, added] = await Promise.all([1, 2, 3].map((number) => lab.boot(number)))
       await unlisted.evaluate(`net_kernel:connect_node('${member.node}'), global:sync()`)

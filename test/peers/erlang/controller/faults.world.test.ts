@@ -6,6 +6,7 @@ import { suite, test, type TestContext } from 'node:test'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { createNetwork, missingNamespaces } from '../../../support/namespaces.ts'
 import { missingReleases, defaultRelease as otp } from '../../../support/otp.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { openControlledMesh } from './controller-mesh.ts'
 
@@ -66,24 +67,27 @@ suite('A controller among broken hosts', { skip, timeout: 600_000 }, () => {
     await controller.emits('nodeup', 4)
   })
 
-  test('joins a node whose host is back after a power loss, and does not call it ready while the host is off', async (t) => {
-    const { mesh, host, nameAt, optionsAt, start, startAll, list, get } = await setUp(t)
-    const [victim = assert.fail(), ...others] = await startAll(0, 1, 2)
-    await list(0, 1, 2)
-    const controller = await mesh.control(optionsAt(7))
-    await mesh.untilFullMesh([victim, ...others])
-    await controller.emits('nodeup', 3)
-    // The application's messages would find the dead connections.
-    for (const { evaluate } of others) await evaluate('exit(whereis(controller_app), kill)')
-    host(0).reboot()
-    await victim.kill()
-    const restarted = await start(0)
-    await until('the node to be back', async () => (await restarted.evaluate('length(nodes())')) === '2')
-    const readiness = () => get(7, `/readyz/${nameAt(0)}`)
-    await until('the node to be ready', () => readiness().includes('"status":"ready"'))
-    host(0).plug(false)
-    assert.match(readiness(), /peer_silent/)
-  })
+  itInFullRun(
+    'joins a node whose host is back after a power loss, and does not call it ready while the host is off',
+    async (t) => {
+      const { mesh, host, nameAt, optionsAt, start, startAll, list, get } = await setUp(t)
+      const [victim = assert.fail(), ...others] = await startAll(0, 1, 2)
+      await list(0, 1, 2)
+      const controller = await mesh.control(optionsAt(7))
+      await mesh.untilFullMesh([victim, ...others])
+      await controller.emits('nodeup', 3)
+      // The application's messages would find the dead connections.
+      for (const { evaluate } of others) await evaluate('exit(whereis(controller_app), kill)')
+      host(0).reboot()
+      await victim.kill()
+      const restarted = await start(0)
+      await until('the node to be back', async () => (await restarted.evaluate('length(nodes())')) === '2')
+      const readiness = () => get(7, `/readyz/${nameAt(0)}`)
+      await until('the node to be ready', () => readiness().includes('"status":"ready"'))
+      host(0).plug(false)
+      assert.match(readiness(), /peer_silent/)
+    },
+  )
 
   test('stops dialling a node that the plan has dropped', async (t) => {
     const { mesh, optionsAt, start, startAll, list } = await setUp(t)
@@ -105,7 +109,7 @@ suite('A controller among broken hosts', { skip, timeout: 600_000 }, () => {
     assert.equal(await unlisted.evaluate('nodes(connected)'), '[]')
   })
 
-  test('ends each round of once with 0 while a listed host is off', async (t) => {
+  itInFullRun('ends each round of once with 0 while a listed host is off', async (t) => {
     const { mesh, optionsAt, startAll, list, runAt } = await setUp(t)
     const directory = await temporaryDirectory()
     t.after(() => directory.remove())

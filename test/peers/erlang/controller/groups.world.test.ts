@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { COOKIE, seen } from './controller-mesh.ts'
 import { LAB_TEST, openLab } from './names-lab.ts'
@@ -49,7 +50,7 @@ test('a new node stays out, and status names the cookie, while a member still ha
   assert.deepEqual(await seen(members), ['{1,0,0}', '{1,0,0}', '{1,0,0}'])
 })
 
-test('a short-lived node with its own basename leaves the topology formed when it ends', LAB_TEST, async (t) => {
+itInFullRun('a short-lived node with its own basename leaves the topology formed when it ends', LAB_TEST, async (t) => {
   const lab = await openLab(t, 3)
   const members = await Promise.all([1, 2].map((number) => lab.start(number, 'app')))
   const controller = await lab.control()
@@ -76,7 +77,7 @@ test('with groupBy, a controller and a sidecar keep the basenames apart', LAB_TE
   for (const { evaluate } of [...blue, ...green, ...red]) assert.equal(await evaluate('length(nodes())'), '1')
 })
 
-test(
+itInFullRun(
   'three nodes that are each alone with their basename fail every check until the config says more',
   LAB_TEST,
   async (t) => {

@@ -8,8 +8,9 @@ import { type Epmd, type Peer, startEpmd } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { compileClient, startClient } from '../client/erlang-client.ts'
 import { createNetwork, missingNamespaces } from '../../../support/namespaces.ts'
-import { defaultRelease, missingReleases, releases } from '../../../support/otp.ts'
+import { defaultRelease, missingReleases, joinReleases, releases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 
 suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 400_000 }, () => {
@@ -86,7 +87,7 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     for (const peer of others) assert.deepEqual(await linksOf(peer, 'hidden'), [hidden.node])
   })
 
-  for (const otp of releases) {
+  for (const otp of joinReleases) {
     test(`visible nodes that have a hidden connection to each other, on OTP ${otp}`, {
       skip: missingReleases([otp]),
     }, async (t) => {
@@ -165,7 +166,7 @@ suite('A controller connects', { skip: missingPrograms('erl', 'epmd'), timeout: 
     assert.deepEqual(await seen(peers), Array(3).fill('{1,0,0}'))
   })
 
-  test('a node whose client for Erlang starts later, and both leave the connections as they are', async (t) => {
+  itInFullRun('a node whose client for Erlang starts later, and both leave the connections as they are', async (t) => {
     const mesh = await openControlledMesh({ otp: defaultRelease, epmd })
     const client = await compileClient(defaultRelease)
     const port = await freePort()

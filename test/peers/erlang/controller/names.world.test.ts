@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { defaultRelease as otp } from '../../../support/otp.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { callFlags, PATIENT_S } from '../boot/boot-lab.ts'
 import type { Peer } from '../erlang.ts'
@@ -87,21 +88,25 @@ test('a healthy group does not hide a broken one in any report', options, async 
   assert.deepEqual(await Promise.all([good, rabbit].map(peersOf)), ['[]', '[]'])
 })
 
-test('nodes with similar basenames get a hint, and its pattern connects them and nobody else', options, async (t) => {
-  const lab = await openLab(t, 2)
-  const [hidden, liar, ...apps] = await Promise.all([
-    lab.start(1, 'app8', { flags: ['-hidden'] }),
-    lab.start(1, 'app9@localhost'),
-    lab.start(1, 'app1'),
-    lab.start(2, 'app2'),
-  ])
-  const [, basename] = /write basename: "(.*?)"/.exec((await lab.run(['look'])).stdout)
-  const { code, stderr } = await lab.run(['once'], { basename })
-  assert.equal(code, 0)
-  assert.match(stderr, /calls itself app9@localhost, so the others would dial/)
-  await lab.untilFullMesh(apps)
-  assert.deepEqual(await Promise.all([hidden, liar].map((peer) => peer.evaluate('nodes(connected)'))), ['[]', '[]'])
-})
+itInFullRun(
+  'nodes with similar basenames get a hint, and its pattern connects them and nobody else',
+  options,
+  async (t) => {
+    const lab = await openLab(t, 2)
+    const [hidden, liar, ...apps] = await Promise.all([
+      lab.start(1, 'app8', { flags: ['-hidden'] }),
+      lab.start(1, 'app9@localhost'),
+      lab.start(1, 'app1'),
+      lab.start(2, 'app2'),
+    ])
+    const [, basename] = /write basename: "(.*?)"/.exec((await lab.run(['look'])).stdout)
+    const { code, stderr } = await lab.run(['once'], { basename })
+    assert.equal(code, 0)
+    assert.match(stderr, /calls itself app9@localhost, so the others would dial/)
+    await lab.untilFullMesh(apps)
+    assert.deepEqual(await Promise.all([hidden, liar].map((peer) => peer.evaluate('nodes(connected)'))), ['[]', '[]'])
+  },
+)
 
 test(
   'one node is not a formed cluster while another listed address has none, or one that refuses',
@@ -116,7 +121,7 @@ test(
   },
 )
 
-test(
+itInFullRun(
   'with every epmd unreachable and a restart of the controller, only the node that the source drops is disconnected',
   options,
   async (t) => {
@@ -169,7 +174,7 @@ test(
   },
 )
 
-test(
+itInFullRun(
   'nodes over TLS whose allow lists have only the controller are named, and keep their connection to it',
   options,
   async (t) => {
@@ -190,7 +195,7 @@ test(
   },
 )
 
-test(
+itInFullRun(
   'after a change of the cookie file, old and new nodes are two groups until the last old one is gone',
   options,
   async (t) => {

@@ -8,6 +8,7 @@ import { test } from 'node:test'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { defaultRelease as otp } from '../../../support/otp.ts'
+import { itInFullRun, itInFullRunOr } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { COOKIE, openControlledMesh } from './controller-mesh.ts'
 import { LAB_TEST as options, openLab } from './names-lab.ts'
@@ -29,7 +30,7 @@ async function openMesh(t, names = NAMES) {
   return { mesh, startAll, agent: { state: join(directory.path, 'state.json') } }
 }
 
-test('a controller that restarts with the corrected cookie ignores its stored backoff', options, async (t) => {
+itInFullRun('a controller that restarts with the corrected cookie ignores its stored backoff', options, async (t) => {
   const { mesh, startAll, agent } = await openMesh(t)
   const nodes = await startAll()
   const wrong = await mesh.control({ agent, topology: LONG_BACKOFF, cookie: 'mistyped' })
@@ -44,7 +45,7 @@ test('a controller that restarts with the corrected cookie ignores its stored ba
   assert.deepEqual(corrected.events('state_unreadable'), [])
 })
 
-test('nodes connect after the rollback of a wrong cookie, and after the next restart', options, async (t) => {
+itInFullRun('nodes connect after the rollback of a wrong cookie, and after the next restart', options, async (t) => {
   const { mesh, startAll } = await openMesh(t, NAMES.slice(0, 2))
   let nodes = []
   const controller = await mesh.control({ topology: { policy: { maxWait: '2s' } } })
@@ -68,37 +69,41 @@ test('the leave notice of a node ends when it restarts without an agent', option
   await mesh.untilFullMesh([await mesh.start(leaver.node), ...others])
 })
 
-test('a member whose first dial was closed is dialled again, marked as joined, and removed', options, async (t) => {
-  const { mesh } = await openMesh(t)
-  const port = await freePort()
-  const flags = ['-kernel', 'inet_dist_listen_min', String(port)]
-  const nodes = await Promise.all(NAMES.map((name, index) => mesh.start(name, index === 0 ? { flags } : {})))
-  const [proxied, ...others] = nodes
-  for (const { node } of others) await proxied.evaluate(`true = net_kernel:connect_node('${node}')`)
-  await mesh.untilFullMesh(nodes)
-  // That is more than the attempts of one dial.
-  let refusals = 5
-  const proxy = createServer((socket) => {
-    socket.on('error', () => socket.destroy())
-    if (refusals-- > 0) {
-      socket.destroy()
-      return
-    }
-    const upstream = connect(port, '127.0.0.1').on('error', () => socket.destroy())
-    socket.pipe(upstream).pipe(socket)
-  })
-  await once(proxy.listen(0, '127.0.0.1'), 'listening')
-  t.after(() => proxy.close())
-  const address = { host: '127.0.0.1', port: proxy.address().port }
-  await mesh.list([{ node: proxied.node, address }, ...NAMES.slice(1)])
-  await mesh.control()
-  await until(
-    'rollcall_joined',
-    async () => (await proxied.evaluate('persistent_term:get(rollcall_joined)')) === 'true',
-  )
-  await mesh.list(NAMES.slice(1))
-  await mesh.untilFullMesh(others)
-})
+itInFullRun(
+  'a member whose first dial was closed is dialled again, marked as joined, and removed',
+  options,
+  async (t) => {
+    const { mesh } = await openMesh(t)
+    const port = await freePort()
+    const flags = ['-kernel', 'inet_dist_listen_min', String(port)]
+    const nodes = await Promise.all(NAMES.map((name, index) => mesh.start(name, index === 0 ? { flags } : {})))
+    const [proxied, ...others] = nodes
+    for (const { node } of others) await proxied.evaluate(`true = net_kernel:connect_node('${node}')`)
+    await mesh.untilFullMesh(nodes)
+    // That is more than the attempts of one dial.
+    let refusals = 5
+    const proxy = createServer((socket) => {
+      socket.on('error', () => socket.destroy())
+      if (refusals-- > 0) {
+        socket.destroy()
+        return
+      }
+      const upstream = connect(port, '127.0.0.1').on('error', () => socket.destroy())
+      socket.pipe(upstream).pipe(socket)
+    })
+    await once(proxy.listen(0, '127.0.0.1'), 'listening')
+    t.after(() => proxy.close())
+    const address = { host: '127.0.0.1', port: proxy.address().port }
+    await mesh.list([{ node: proxied.node, address }, ...NAMES.slice(1)])
+    await mesh.control()
+    await until(
+      'rollcall_joined',
+      async () => (await proxied.evaluate('persistent_term:get(rollcall_joined)')) === 'true',
+    )
+    await mesh.list(NAMES.slice(1))
+    await mesh.untilFullMesh(others)
+  },
+)
 
 test('a node that was replaced while its source is suspect is in no report', options, async (t) => {
   const { mesh, startAll } = await openMesh(t)
@@ -144,20 +149,24 @@ test('a restarted controller reports a dead member as silent, and admits its rep
 })
 
 for (const command of ['agent', 'once']) {
-  test(`members join a node that only they can reach, or it is a failure: ${command}`, options, async (t) => {
-    const lab = await openLab(t, 4)
-    lab.network.split([lab.hosts[0]], lab.hosts.slice(3))
-    const names = ['app', 'app', 'app', 'app@unknown.test']
-    const nodes = await Promise.all(names.map((name, index) => lab.start(index + 1, name)))
-    async function verdictOfAgent() {
-      const controller = await lab.control()
-      await controller.emits('nodeup', 3)
-      await controller.emits('node_ignored')
-      return await controller.run('status')
-    }
-    const { code, stdout, stderr } = await (command === 'once' ? lab.run(['once']) : verdictOfAgent())
-    await lab.untilFullMesh(nodes.slice(0, 3))
-    assert.equal(code, 1)
-    assert.match(stdout + stderr, /finds a running node at 10\.77\.0\.5/)
-  })
+  itInFullRunOr(command === 'agent')(
+    `members join a node that only they can reach, or it is a failure: ${command}`,
+    options,
+    async (t) => {
+      const lab = await openLab(t, 4)
+      lab.network.split([lab.hosts[0]], lab.hosts.slice(3))
+      const names = ['app', 'app', 'app', 'app@unknown.test']
+      const nodes = await Promise.all(names.map((name, index) => lab.start(index + 1, name)))
+      async function verdictOfAgent() {
+        const controller = await lab.control()
+        await controller.emits('nodeup', 3)
+        await controller.emits('node_ignored')
+        return await controller.run('status')
+      }
+      const { code, stdout, stderr } = await (command === 'once' ? lab.run(['once']) : verdictOfAgent())
+      await lab.untilFullMesh(nodes.slice(0, 3))
+      assert.equal(code, 1)
+      assert.match(stdout + stderr, /finds a running node at 10\.77\.0\.5/)
+    },
+  )
 }

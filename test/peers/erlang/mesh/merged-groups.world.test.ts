@@ -5,6 +5,7 @@ import { COOKIE, openCluster, type TestCluster } from '../../../support/cluster.
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { missingNamespaces } from '../../../support/namespaces.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { itInFullRunOr } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { startClient } from '../client/erlang-client.ts'
 import type { Peer } from '../erlang.ts'
@@ -31,48 +32,54 @@ const SETUPS = { 'the Erlang client': startWithClient, sidecars: startSidecar }
 
 describe('the health of two builds', { skip: missingPrograms('erl', 'curl') || missingNamespaces() }, () => {
   for (const [name, start] of Object.entries(SETUPS)) {
-    it(`is degraded from a message between them until one has stopped, with ${name}`, async (t) => {
-      const cluster = await openCluster(t, { hosts: FUNCTION_HOST })
-      const web = { groupBy: 'basename', sources: [{ registry: { ttl: '15s' } }] }
-      await cluster.serve(FUNCTION_HOST, { auth: 'none', topologies: { web } })
-      const url = `${cluster.urlOf(FUNCTION_HOST)}/v1/topologies/web/health`
-      const peers: Peer[] = []
-      for (const [index, basename] of BASENAMES.entries()) {
-        const host = index + 1
-        peers.push(await cluster.boot(host, { name: `${basename}@${cluster.address(host)}` }))
-        await start(cluster, host, peers[index])
-      }
-
-      async function untilHealth(what: string, fits: (health) => boolean) {
-        let last = ''
-        async function check(): Promise<boolean> {
-          last = (await cluster.get(FUNCTION_HOST, url)).body
-          return fits(JSON.parse(last))
+    itInFullRunOr(name === Object.keys(SETUPS)[0])(
+      `is degraded from a message between them until one has stopped, with ${name}`,
+      async (t) => {
+        const cluster = await openCluster(t, { hosts: FUNCTION_HOST })
+        const web = { groupBy: 'basename', sources: [{ registry: { ttl: '15s' } }] }
+        await cluster.serve(FUNCTION_HOST, { auth: 'none', topologies: { web } })
+        const url = `${cluster.urlOf(FUNCTION_HOST)}/v1/topologies/web/health`
+        const peers: Peer[] = []
+        for (const [index, basename] of BASENAMES.entries()) {
+          const host = index + 1
+          peers.push(await cluster.boot(host, { name: `${basename}@${cluster.address(host)}` }))
+          await start(cluster, host, peers[index])
         }
-        await until(what, check, { intervalMs: 500, hint: () => last })
-        return JSON.parse(last)
-      }
 
-      await untilHealth('two connected groups', ({ status, members }) => {
-        assert.notEqual(status, 'degraded')
-        return status === 'connected' && members.length === peers.length
-      })
+        async function untilHealth(what: string, fits: (health) => boolean) {
+          let last = ''
+          async function check(): Promise<boolean> {
+            last = (await cluster.get(FUNCTION_HOST, url)).body
+            return fits(JSON.parse(last))
+          }
+          await until(what, check, { intervalMs: 500, hint: () => last })
+          return JSON.parse(last)
+        }
 
-      await peers[2].evaluate(`{nobody, '${peers[0].node}'} ! hello`)
-      await untilFullMesh(peers)
-      const { status, reasons } = await untilHealth(
-        'all nodes to be named',
-        (health) => health.reasons[0]?.nodes.length === peers.length,
-      )
-      assert.deepEqual([status, reasons[0].code], ['degraded', 'groups_merged'])
+        await untilHealth('two connected groups', ({ status, members }) => {
+          assert.notEqual(status, 'degraded')
+          return status === 'connected' && members.length === peers.length
+        })
 
-      for (const host of [1, 2]) {
-        // A node with a sidecar counts as lost unless it leaves first.
-        if (start === startSidecar) await cluster.rollcall(host, 'leave').ended
-        await peers[host - 1].stop()
-      }
-      await untilHealth('the new build alone', (health) => health.status === 'connected' && health.groups.length === 1)
-    })
+        await peers[2].evaluate(`{nobody, '${peers[0].node}'} ! hello`)
+        await untilFullMesh(peers)
+        const { status, reasons } = await untilHealth(
+          'all nodes to be named',
+          (health) => health.reasons[0]?.nodes.length === peers.length,
+        )
+        assert.deepEqual([status, reasons[0].code], ['degraded', 'groups_merged'])
+
+        for (const host of [1, 2]) {
+          // A node with a sidecar counts as lost unless it leaves first.
+          if (start === startSidecar) await cluster.rollcall(host, 'leave').ended
+          await peers[host - 1].stop()
+        }
+        await untilHealth(
+          'the new build alone',
+          (health) => health.status === 'connected' && health.groups.length === 1,
+        )
+      },
+    )
   }
 
   it("fails a controller's status from a message between them until one has stopped", async (t) => {

@@ -11,7 +11,7 @@ import { CLI } from '../../../support/cli-process.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { type Named, startNamed } from '../../dns/named.ts'
 import { missingPrograms } from '../../../support/programs.ts'
-import { isFull } from '../../../support/suites.ts'
+import { isFull, itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 
 // Real nodes, a real DNS server, and real agents in their own processes. All nodes have the basename `app`, like nodes that are found by
@@ -158,7 +158,7 @@ agent: { listen: "${listen}" }
     await meshOf(11, 12, 13, 14)
   })
 
-  test('an empty zone removes no node, even after grace and confirm', async () => {
+  itInFullRun('an empty zone removes no node, even after grace and confirm', async () => {
     const lost = await lossesOf(11, 12, 13, 14)
     await named.update('update delete app.mesh.test. A')
     await observe('doubted', 28_000)
@@ -238,11 +238,14 @@ agent: { listen: "${listen}" }
     await meshOf(11, 12, 13, 14)
   }
 
-  test(`a deleted record removes exactly that node, and the others stay connected, ${removals} times in a row`, async () => {
-    await addAndRemove(31, addNode)
-  })
+  itInFullRun(
+    `a deleted record removes exactly that node, and the others stay connected, ${removals} times in a row`,
+    async () => {
+      await addAndRemove(31, addNode)
+    },
+  )
 
-  test(`the same if the removed node has no agent, ${removals} times in a row`, async () => {
+  itInFullRun(`the same if the removed node has no agent, ${removals} times in a row`, async () => {
     await addAndRemove(21, startNode)
   })
 

@@ -10,6 +10,7 @@ import { createClient } from '../../../../clients/typescript/client.ts'
 import type { Plan } from '../../../../core/plan/types.ts'
 import { membersDocumentSchema } from '../../../../core/protocol/documents.ts'
 import { freePorts } from '../../../support/free-ports.ts'
+import { isFull, itInFullRun } from '../../../support/suites.ts'
 import { type Program, startProgram } from '../../../../demo/program.ts'
 import { until } from '../../../support/until.ts'
 
@@ -124,7 +125,8 @@ function functionConfig(store: string): object {
 }
 
 describeMesh('Node', { hostOf: onNode, survives: false })
-describeMesh('workerd', { hostOf: onWorkerd, survives: true })
+// The contract tests have the same store on workerd.
+if (isFull) describeMesh('workerd', { hostOf: onWorkerd, survives: true })
 
 /** `survives`: whether the leases survive a restart of the host. */
 function describeMesh(
@@ -250,14 +252,17 @@ agent: { listen: "${listen}" }
       }
     })
 
-    test('a discovery function that is down for longer than a lease removes no node, and no node leaves afterwards', async () => {
-      await host.pause()
-      await observe('failed', 1.5 * TTL_MS)
-      await host.resume()
-      await observe('complete', 1.5 * TTL_MS)
-      await allListed()
-      assert.deepEqual(lossesOf(NAMES), [])
-    })
+    itInFullRun(
+      'a discovery function that is down for longer than a lease removes no node, and no node leaves afterwards',
+      async () => {
+        await host.pause()
+        await observe('failed', 1.5 * TTL_MS)
+        await host.resume()
+        await observe('complete', 1.5 * TTL_MS)
+        await allListed()
+        assert.deepEqual(lossesOf(NAMES), [])
+      },
+    )
 
     test(`a function that starts again and has ${survives ? 'kept' : 'forgotten'} all leases removes no node`, async () => {
       // Nobody renews this lease, so only the store can bring it back.

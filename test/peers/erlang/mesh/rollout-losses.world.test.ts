@@ -7,6 +7,7 @@ import { freePort } from '../../../support/free-ports.ts'
 import { joinReleases, missingReleases } from '../../../support/otp.ts'
 import { type Samples, startSamples } from '../../dns/samples.ts'
 import { random } from '../../../support/rounds.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 
 const QUIET = { debug() {}, info() {}, warn() {}, error() {} }
@@ -139,7 +140,7 @@ for (const otp of joinReleases) {
       assert.ok(up === down && down >= pairs && down <= pairs + MAX_RECONNECTS, all.join('\n'))
     })
 
-    test('under new names costs no other connection either', async (t) => {
+    itInFullRun('under new names costs no other connection either', async (t) => {
       const all: string[] = []
       for (const [index, pod] of [...pods].entries()) {
         const next = `127.0.31.${REPLICAS + index + 1}`

@@ -1,10 +1,10 @@
 // A replacement starts under the name of a member that still runs.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { describe, it, type TestContext } from 'node:test'
+import { describe, type TestContext } from 'node:test'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { defaultRelease } from '../../../support/otp.ts'
-import { itInFullRun } from '../../../support/suites.ts'
+import { itInFullRun, itInFullRunOr } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { labSuite, untilStatus } from '../client/client-lab.ts'
 import { lossesOf } from '../client/erlang-client.ts'
@@ -27,23 +27,26 @@ async function startOverlap(t: TestContext, setup: Setup, { hosts = [1, 2], opti
 
 describe('two running nodes with one name', labSuite(defaultRelease), () => {
   for (const setup of ['client', 'sidecars'] as const) {
-    it(`cost no connection, and the new one is ready and joins after the old one: ${setup}`, async (t) => {
-      const { lab, others, old, replacement } = await startOverlap(t, setup)
-      await untilSays(replacement.log, STAYS_OUT)
-      for (const read of [old.log, replacement.log, old.status, lab.health]) await untilSays(read, DUPLICATE)
-      assert.equal(await lossesOf([...others, old.peer]), 0)
-      assert.equal(await replacement.peer.evaluate('nodes()'), '[]')
-      if (setup === 'client') await untilSays(replacement.status, /^(?=.*joined => true)(?=.*ready => true)/)
-      else {
-        const [program, ...args] = lab.enter(4)
-        execFileSync(program, [...args, 'curl', '-fsS', '--noproxy', '*', 'http://127.0.0.1:8788/readyz'])
-      }
+    itInFullRunOr(setup === 'client')(
+      `cost no connection, and the new one is ready and joins after the old one: ${setup}`,
+      async (t) => {
+        const { lab, others, old, replacement } = await startOverlap(t, setup)
+        await untilSays(replacement.log, STAYS_OUT)
+        for (const read of [old.log, replacement.log, old.status, lab.health]) await untilSays(read, DUPLICATE)
+        assert.equal(await lossesOf([...others, old.peer]), 0)
+        assert.equal(await replacement.peer.evaluate('nodes()'), '[]')
+        if (setup === 'client') await untilSays(replacement.status, /^(?=.*joined => true)(?=.*ready => true)/)
+        else {
+          const [program, ...args] = lab.enter(4)
+          execFileSync(program, [...args, 'curl', '-fsS', '--noproxy', '*', 'http://127.0.0.1:8788/readyz'])
+        }
 
-      lab.pointService(4)
-      await old.stop()
-      await untilFullMesh([...others, replacement.peer])
-      await untilSays(lab.health, /web: connected/)
-    })
+        lab.pointService(4)
+        await old.stop()
+        await untilFullMesh([...others, replacement.peer])
+        await untilSays(lab.health, /web: connected/)
+      },
+    )
 
     itInFullRun(`are degraded after a minute, and both warn: ${setup}`, async (t) => {
       const { lab, old, replacement } = await startOverlap(t, setup)
@@ -53,20 +56,23 @@ describe('two running nodes with one name', labSuite(defaultRelease), () => {
     })
   }
 
-  it('stop displacing each other without the join check, and the pause ends while the function is down', async (t) => {
-    const overlap = await startOverlap(t, 'client', { hosts: [1], options: ', join_check => false' })
-    const { central, others, old, replacement } = overlap
-    const isPaused = ({ log }) => STAYS_OUT.test(log())
-    await until('a pause', () => [old, replacement].some(isPaused))
-    const [paused, connected] = isPaused(old) ? [old, replacement] : [replacement, old]
-    await untilStatus(paused.peer, 'ready', 'true')
+  itInFullRun(
+    'stop displacing each other without the join check, and the pause ends while the function is down',
+    async (t) => {
+      const overlap = await startOverlap(t, 'client', { hosts: [1], options: ', join_check => false' })
+      const { central, others, old, replacement } = overlap
+      const isPaused = ({ log }) => STAYS_OUT.test(log())
+      await until('a pause', () => [old, replacement].some(isPaused))
+      const [paused, connected] = isPaused(old) ? [old, replacement] : [replacement, old]
+      await untilStatus(paused.peer, 'ready', 'true')
 
-    await central.stop()
-    // Only the paused node can dial now.
-    await others[0].evaluate('ok = supervisor:terminate_child(kernel_sup, rollcall)')
-    await connected.stop()
-    await untilFullMesh([...others, paused.peer])
-  })
+      await central.stop()
+      // Only the paused node can dial now.
+      await others[0].evaluate('ok = supervisor:terminate_child(kernel_sup, rollcall)')
+      await connected.stop()
+      await untilFullMesh([...others, paused.peer])
+    },
+  )
 
   itInFullRun('are not found in fifty quick restarts', async (t) => {
     const lab = await openNameLab(t, 'client', 4)

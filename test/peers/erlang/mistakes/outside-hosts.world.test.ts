@@ -4,6 +4,7 @@ import { describe, it } from 'node:test'
 import { PRIVATE_HOSTS } from '../../../../core/model/allowlist.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { defaultRelease } from '../../../support/otp.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { labSuite } from '../client/client-lab.ts'
 import { openNameLab, untilSays } from './lab.ts'
 
@@ -38,7 +39,7 @@ describe('a node outside hosts', labSuite(defaultRelease), () => {
     assert.doesNotMatch(node.log(), /under hosts/)
   })
 
-  it('with a sidecar is not ready alone, and connects to a node inside hosts', async (t) => {
+  itInFullRun('with a sidecar is not ready alone, and connects to a node inside hosts', async (t) => {
     const lab = await openNameLab(t, 'sidecars', 4)
     await lab.startCentral(REGISTRY, { hosts: PRIVATE_HOSTS })
     const first = await lab.startNode(1, named(1))

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { serve } from '../../../../functions/node.ts'
+import { itInFullRun, itInFullRunOr } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { HOLD_LOCK, introduce, POLLERS, reconnectDuringSync, SYNCERS } from '../hanging-sync.ts'
@@ -44,20 +45,24 @@ for (const setup of ['controller', 'sidecar']) {
     assert.ok(metrics.includes(`rollcall_disconnects_total{reason="connection_closed"} ${closed}\n`), metrics)
   })
 
-  test(`${setup}: doctor names tick times that differ, and a frozen node times out`, { skip }, async (t) => {
-    const { mesh, nodes, names } = await startNodes(t, 1)
-    const short = await mesh.start('short@127.0.0.1', { flags: ['-kernel', 'net_ticktime', '8'] })
-    await mesh.list([...names, short.node])
-    const running = await mesh.control(setup === 'sidecar' ? sidecarOf(short) : {})
-    await mesh.untilFullMesh([...nodes, short])
-    assert.match(
-      (await findings(running, 'ticktime_differs')).join(),
-      /net_ticktime differs: 8 s on short@.* 60 s on n1@/,
-    )
-    await running.emits('nodeup', setup === 'sidecar' ? 1 : 2)
-    await nodes[0].freeze()
-    assert.equal((await running.emits('nodedown')).reason, 'net_tick_timeout')
-  })
+  itInFullRunOr(setup === 'controller')(
+    `${setup}: doctor names tick times that differ, and a frozen node times out`,
+    { skip },
+    async (t) => {
+      const { mesh, nodes, names } = await startNodes(t, 1)
+      const short = await mesh.start('short@127.0.0.1', { flags: ['-kernel', 'net_ticktime', '8'] })
+      await mesh.list([...names, short.node])
+      const running = await mesh.control(setup === 'sidecar' ? sidecarOf(short) : {})
+      await mesh.untilFullMesh([...nodes, short])
+      assert.match(
+        (await findings(running, 'ticktime_differs')).join(),
+        /net_ticktime differs: 8 s on short@.* 60 s on n1@/,
+      )
+      await running.emits('nodeup', setup === 'sidecar' ? 1 : 2)
+      await nodes[0].freeze()
+      assert.equal((await running.emits('nodedown')).reason, 'net_tick_timeout')
+    },
+  )
 }
 
 test('a JavaScript node reports the reason in the words of OTP', { skip }, async (t) => {
@@ -110,7 +115,7 @@ test('a node syncs again with a peer that has reconnected, even if global knows 
   await assertWaitsIn(newcomer, SYNCERS)
 })
 
-test('a sidecar warns while global:sync hangs, and its function names the node', { skip }, async (t) => {
+itInFullRun('a sidecar warns while global:sync hangs, and its function names the node', { skip }, async (t) => {
   const { mesh, nodes, names } = await startNodes(t, 2)
   const topologies = { web: { sources: [{ static: { nodes: names } }] } }
   const { url, close } = await serve({

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { get } from 'node:http'
 import { test } from 'node:test'
 import { serveDnsCode } from '../../../cli/set-up.ts'
+import { itInFullRunOr } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { seen } from '../controller/controller-mesh.ts'
 import { findings, listing, sidecarOf, skip, startNodes, urlOf } from './cluster.ts'
@@ -24,63 +25,67 @@ async function downsOf(nodes): Promise<number> {
 }
 
 for (const setup of ['controller', 'sidecar']) {
-  test(`${setup}: ${RELOADS} reloads close no connection, fail no probe and leak nothing`, { skip }, async (t) => {
-    const { mesh, nodes, names } = await startNodes(t, 5)
-    const own = setup === 'sidecar' ? sidecarOf(nodes[0]) : {}
-    const running = await mesh.control({ ...own, ...listing(names.slice(0, 2)), agent, enter: REPORTING })
-    const url = await urlOf(running)
-    await mesh.untilFullMesh(nodes.slice(0, 2))
-    await until('readiness', async () => (await probe(`${url}/readyz`)) === 200)
-    const count = (type: string) => running.events(type).length
-    const statuses: number[] = []
+  itInFullRunOr(setup === 'controller')(
+    `${setup}: ${RELOADS} reloads close no connection, fail no probe and leak nothing`,
+    { skip },
+    async (t) => {
+      const { mesh, nodes, names } = await startNodes(t, 5)
+      const own = setup === 'sidecar' ? sidecarOf(nodes[0]) : {}
+      const running = await mesh.control({ ...own, ...listing(names.slice(0, 2)), agent, enter: REPORTING })
+      const url = await urlOf(running)
+      await mesh.untilFullMesh(nodes.slice(0, 2))
+      await until('readiness', async () => (await probe(`${url}/readyz`)) === 200)
+      const count = (type: string) => running.events(type).length
+      const statuses: number[] = []
 
-    async function reload(round: number): Promise<void> {
-      // Each of the first reloads adds a node, so the next ones come during its join.
-      const listed = names.slice(0, 2 + Math.ceil(round / 3))
-      const isBroken = round % 5 === 0
-      await running.edit(
-        isBroken ? BROKEN[(round / 5) % BROKEN.length] : listing(listed, { maxWait: `${5 + (round % 2)}s` }),
-      )
-      running.signal('SIGHUP')
-      async function hasEnded(): Promise<boolean> {
-        statuses.push(
-          ...(await Promise.all(['healthz', 'readyz'].map((path) => probe(`${url}/${path}`).catch(() => 0)))),
+      async function reload(round: number): Promise<void> {
+        // Each of the first reloads adds a node, so the next ones come during its join.
+        const listed = names.slice(0, 2 + Math.ceil(round / 3))
+        const isBroken = round % 5 === 0
+        await running.edit(
+          isBroken ? BROKEN[(round / 5) % BROKEN.length] : listing(listed, { maxWait: `${5 + (round % 2)}s` }),
         )
-        return count('reloaded') + count('reload_failed') === round
+        running.signal('SIGHUP')
+        async function hasEnded(): Promise<boolean> {
+          statuses.push(
+            ...(await Promise.all(['healthz', 'readyz'].map((path) => probe(`${url}/${path}`).catch(() => 0)))),
+          )
+          return count('reloaded') + count('reload_failed') === round
+        }
+        await until(`reload ${round}`, hasEnded, { intervalMs: 1 })
       }
-      await until(`reload ${round}`, hasEnded, { intervalMs: 1 })
-    }
 
-    /** The agent's timers and sockets, and the processes and ports of each node. */
-    async function resources(): Promise<number[]> {
-      const next = count('resources') + 1
-      running.signal('SIGUSR2')
-      const { timers, sockets } = await running.emits('resources', next)
-      const inNodes = nodes.map(({ evaluate }) => evaluate('{length(processes()), length(erlang:ports())}'))
-      return [timers, sockets, ...(await Promise.all(inNodes)).join().match(/\d+/g).map(Number)]
-    }
+      /** The agent's timers and sockets, and the processes and ports of each node. */
+      async function resources(): Promise<number[]> {
+        const next = count('resources') + 1
+        running.signal('SIGUSR2')
+        const { timers, sockets } = await running.emits('resources', next)
+        const inNodes = nodes.map(({ evaluate }) => evaluate('{length(processes()), length(erlang:ports())}'))
+        return [timers, sockets, ...(await Promise.all(inNodes)).join().match(/\d+/g).map(Number)]
+      }
 
-    for (let round = 1; round <= 20; round++) await reload(round)
-    await mesh.untilFullMesh(nodes)
-    for (const { evaluate } of setup === 'controller' ? nodes : []) {
-      await until('a watcher', async () => (await evaluate('is_pid(whereis(rollcall_controller))')) === 'true')
-    }
-    const before = await resources()
-    for (let round = 21; round <= RELOADS; round++) await reload(round)
-    let after: number[] = []
-    async function hasNotGrown(): Promise<boolean> {
-      after = await resources()
-      // The loop has no timer for the moment in which it starts a round.
-      return after.every((value, index) => value <= before[index] + (index === 0 ? 1 : 0))
-    }
-    await until('no more resources than before', hasNotGrown, { hint: () => `${before.join()} -> ${after.join()}` })
-    t.diagnostic(`${statuses.length} probes; resources: ${before.join()} -> ${after.join()}`)
+      for (let round = 1; round <= 20; round++) await reload(round)
+      await mesh.untilFullMesh(nodes)
+      for (const { evaluate } of setup === 'controller' ? nodes : []) {
+        await until('a watcher', async () => (await evaluate('is_pid(whereis(rollcall_controller))')) === 'true')
+      }
+      const before = await resources()
+      for (let round = 21; round <= RELOADS; round++) await reload(round)
+      let after: number[] = []
+      async function hasNotGrown(): Promise<boolean> {
+        after = await resources()
+        // The loop has no timer for the moment in which it starts a round.
+        return after.every((value, index) => value <= before[index] + (index === 0 ? 1 : 0))
+      }
+      await until('no more resources than before', hasNotGrown, { hint: () => `${before.join()} -> ${after.join()}` })
+      t.diagnostic(`${statuses.length} probes; resources: ${before.join()} -> ${after.join()}`)
 
-    await mesh.untilFullMesh(nodes)
-    assert.equal(await downsOf(nodes), 0)
-    assert.deepEqual(new Set(statuses), new Set([200]))
-    assert.deepEqual([count('reloaded'), count('reload_failed'), count('nodedown')], [160, 40, 0])
-  })
+      await mesh.untilFullMesh(nodes)
+      assert.equal(await downsOf(nodes), 0)
+      assert.deepEqual(new Set(statuses), new Set([200]))
+      assert.deepEqual([count('reloaded'), count('reload_failed'), count('nodedown')], [160, 40, 0])
+    },
+  )
 }
 
 test('status, doctor and plan show an edit, and reload applies it', { skip }, async (t) => {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { type Controller, seen } from '../controller/controller-mesh.ts'
 import { listing, sidecarOf, skip, startNodes, urlOf } from './cluster.ts'
@@ -40,7 +41,7 @@ test('with two controllers, either one removes most of a cluster, and the nodes 
   await mesh.untilFullMesh(nodes)
 })
 
-test('remove refuses a node that may still be listed, and names the source', { skip }, async (t) => {
+itInFullRun('remove refuses a node that may still be listed, and names the source', { skip }, async (t) => {
   const { mesh, nodes, names } = await startNodes(t, 3)
   const controller = await mesh.control(SLOW)
   await mesh.untilFullMesh(nodes)

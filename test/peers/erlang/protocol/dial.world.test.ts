@@ -17,6 +17,7 @@ import { makeCertificates } from '../../../support/certificates.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 
 const cookie = 'secret'
 const self = createNode('rollcall-a@127.0.0.2')
@@ -262,7 +263,7 @@ suite('A connection at rest', { skip: missingPrograms('erl'), concurrency: true,
     await node.kill()
   })
 
-  test('stays up through more than 60 s of silence at the default tick time', async () => {
+  itInFullRun('stays up through more than 60 s of silence at the default tick time', async () => {
     const node = await startErl({ name: 'calm@127.0.0.2', cookie, epmdPort: epmd.port })
     const connection = await dial(node.node, { self, cookie, epmd: { port: epmd.port } })
     // A peer that sends nothing is disconnected after 45 to 75 s. The peer would do the same with us.

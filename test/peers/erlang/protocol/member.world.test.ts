@@ -10,6 +10,7 @@ import { type Epmd, type Peer, startElixir, startEpmd, startErl } from '../erlan
 import { freePort } from '../../../support/free-ports.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 
 const cookie = 'secret'
@@ -197,7 +198,7 @@ function testMember(otp: string): void {
     }
   }
 
-  test('a node with a shorter tick time keeps a silent member', async () => {
+  itInFullRun('a node with a shorter tick time keeps a silent member', async () => {
     const hasty = await startErl({
       name: 'hasty@127.0.0.1',
       cookie,

@@ -6,7 +6,7 @@ import { atom, isAtom } from '../../../../beam/etf/term.ts'
 import { createNode } from '../../../../beam/node.ts'
 import { openTcp } from '../../../../beam/open-socket.ts'
 import { call } from '../../../../beam/rpc.ts'
-import { missingReleases, releases } from '../../../support/otp.ts'
+import { missingReleases, joinReleases } from '../../../support/otp.ts'
 import { HANG_MS, soon, until } from '../../../support/until.ts'
 import { startEpmd, startErl } from '../erlang.ts'
 
@@ -77,7 +77,7 @@ async function startBootingNode(t, otp) {
 
 const shutdownOf = ({ connection }) => new Promise((resolve) => onShutdown(connection, resolve))
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   suite(`The shutdown of a node on OTP ${otp}`, { skip: missingReleases([otp]) }, () => {
     test('is recognised right after a boot that the agent saw', async (t) => {
       const node = await startBootingNode(t, otp)

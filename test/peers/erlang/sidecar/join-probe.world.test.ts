@@ -5,6 +5,7 @@ import { CLI, startCli, temporaryDirectory } from '../../../support/cli-process.
 import { COOKIE } from '../../../support/cluster.ts'
 import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { releases } from '../../../support/otp.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { filterPackets, labSuite, openLab } from '../client/client-lab.ts'
 import { lossesOf } from '../client/erlang-client.ts'
@@ -51,7 +52,7 @@ describe(`a sidecar whose new peer cannot dial a member, on OTP ${otp}`, labSuit
     await expectDial()
   })
 
-  it('dials it if that member is frozen', async (t) => {
+  itInFullRun('dials it if that member is frozen', async (t) => {
     const { member, expectDial } = await setUp(t)
     await member.freeze()
     await expectDial()
@@ -61,7 +62,7 @@ describe(`a sidecar whose new peer cannot dial a member, on OTP ${otp}`, labSuit
     'no source lists that member': { listed: [1, 3] },
     'the nodes have -connect_all false': { flags: ['-connect_all', 'false'] },
   })) {
-    it(`dials it if ${situation}`, async (t) => {
+    itInFullRun(`dials it if ${situation}`, async (t) => {
       const { lab, expectDial } = await setUp(t, options)
       lab.split([2], [3])
       await expectDial()

@@ -9,14 +9,14 @@ import { startMember } from '../../../../beam/member.ts'
 import { parseConfig } from '../../../../core/config/config.ts'
 import { erlCall } from '../erl-call.ts'
 import { COUNT_NODEDOWN, type Epmd, NODEDOWNS, type Peer, startEpmd, startErl } from '../erlang.ts'
-import { missingReleases, releases } from '../../../support/otp.ts'
+import { missingReleases, joinReleases } from '../../../support/otp.ts'
 import { until } from '../../../support/until.ts'
 
 const cookie = 'leave'
 const log = { debug() {}, info() {}, warn() {}, error() {} }
 const signal = new AbortController().signal
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   suite(`A node that leaves, on OTP ${otp}`, { skip: missingReleases([otp]), timeout: 600_000 }, () => {
     let epmd: Epmd
     let names = 0

@@ -8,7 +8,7 @@ import { CLI, startCli, temporaryDirectory } from '../../../support/cli-process.
 import { makeCertificates } from '../../../support/certificates.ts'
 import { type Peer, type PeerOptions, startEpmd, startErl } from '../erlang.ts'
 import { createNetwork, type Host, missingNamespaces } from '../../../support/namespaces.ts'
-import { environmentOf, missingReleases, releases } from '../../../support/otp.ts'
+import { environmentOf, missingReleases, joinReleases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { until } from '../../../support/until.ts'
 
@@ -40,7 +40,7 @@ function firewall({ enter: [program = '', ...args] }: Host, match: string): () =
 
 const isConnected = async (a: Peer, b: Peer) => (await a.evaluate(`lists:member('${b.node}', nodes())`)) === 'true'
 
-for (const otp of releases) {
+for (const otp of joinReleases) {
   suite(`The agent opens the port of a peer before its node dials, on OTP ${otp}`, {
     skip: missingReleases([otp]) || missingNamespaces() || missingPrograms('nft', 'erlc', 'openssl'),
     timeout: 600_000,

@@ -17,6 +17,7 @@ import { type Peer, type PeerOptions, startEpmd, startErl } from '../erlang.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { createNetwork, missingNamespaces } from '../../../support/namespaces.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 
 const skip = missingPrograms('erl', 'epmd')
@@ -149,26 +150,30 @@ test('a node whose peers are listed under a wrong name is not ready, and says so
   isOutside(seen, /\bapp\W.*registered.*epmd at 127\.0\.0\.42/)
 })
 
-test('a node behind a firewall is not ready, and says so', {
-  skip: skip || missingNamespaces() || missingPrograms('nft'),
-}, async (t) => {
-  const { start, directory, epmdPort } = await setUp(t)
-  const network = createNetwork(3)
-  t.after(() => network.remove())
-  const [own, ...others] = network.hosts
-  assert.ok(own)
-  const names: string[] = []
-  for (const [index, { address, enter }] of network.hosts.entries()) {
-    const epmd = await startEpmd({ port: epmdPort, enter })
-    t.after(() => epmd.stop())
-    const { node } = await start(`${'abc'[index]}@${address}`, { enter })
-    names.push(node)
-  }
-  for (const host of others) network.lose({ from: own, to: host })
-  const [self = ''] = names
-  const seen = await observe({ directory, epmdPort, self, listed: names, enter: own.enter })
-  isOutside(seen, /10\.77\.0\.2.*TCP \d+ is open/)
-})
+itInFullRun(
+  'a node behind a firewall is not ready, and says so',
+  {
+    skip: skip || missingNamespaces() || missingPrograms('nft'),
+  },
+  async (t) => {
+    const { start, directory, epmdPort } = await setUp(t)
+    const network = createNetwork(3)
+    t.after(() => network.remove())
+    const [own, ...others] = network.hosts
+    assert.ok(own)
+    const names: string[] = []
+    for (const [index, { address, enter }] of network.hosts.entries()) {
+      const epmd = await startEpmd({ port: epmdPort, enter })
+      t.after(() => epmd.stop())
+      const { node } = await start(`${'abc'[index]}@${address}`, { enter })
+      names.push(node)
+    }
+    for (const host of others) network.lose({ from: own, to: host })
+    const [self = ''] = names
+    const seen = await observe({ directory, epmdPort, self, listed: names, enter: own.enter })
+    isOutside(seen, /10\.77\.0\.2.*TCP \d+ is open/)
+  },
+)
 
 test('a node that is the only one listed is ready at once', { skip }, async (t) => {
   const { start, ...site } = await setUp(t)
@@ -223,7 +228,7 @@ function watchCalls(real: NodeDriver): { distribution: NodeDriver; idle: () => P
   return { distribution, idle }
 }
 
-test('an hour later the plan still says why each peer is not connected', { skip }, async (t) => {
+itInFullRun('an hour later the plan still says why each peer is not connected', { skip }, async (t) => {
   const { start, epmdPort } = await setUp(t)
   const { node: self } = await start('a@127.0.0.41')
   await start('b@127.0.0.42', { cookie: 'other' })

@@ -3,6 +3,7 @@ import { describe, test, type TestContext } from 'node:test'
 import { SYNC } from '../../../../agent/distributions/sidecar/sync-check.ts'
 import { openCluster } from '../../../support/cluster.ts'
 import { joinReleases, missingReleases } from '../../../support/otp.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { soon, until } from '../../../support/until.ts'
 import type { Controller } from '../controller/controller-mesh.ts'
 import { ACKNOWLEDGE_LATE, HOLD_LOCK, provokeStaleLock } from '../hanging-sync.ts'
@@ -74,7 +75,7 @@ describe('sidecars whose global:sync hangs', { skip, concurrency: true }, () => 
     )
   })
 
-  test('leave a stale lock alone while they are paused', async (t) => {
+  itInFullRun('leave a stale lock alone while they are paused', async (t) => {
     const { mesh, nodes, sidecars } = await startCluster(t)
     const [, sidecar] = sidecars
     assert.equal((await sidecar.run('pause')).code, 0)
