@@ -12,8 +12,6 @@ export interface Scenario extends ClusterOptions {
   readonly nodes: readonly number[]
   /** The setups that it applies to, on any platform. By default, all. */
   readonly onlyIn?: readonly string[]
-  /** The setups for which only the full run has it, or true for all. */
-  readonly slowIn?: readonly string[] | true
   /** Runs it a second time, with a registry in place of DNS. */
   readonly alsoWithRegistry?: boolean
   /** Runs it a second time, with applications that talk. */

@@ -103,7 +103,7 @@ export function functionSetup(name: string, openPlatform: OpenPlatform): Setup {
 
 const client = functionSetup('function', openServer)
 
-export const SERVERLESS: readonly Setup[] = [
+const SERVERLESS: readonly Setup[] = [
   { ...functionSetup('function on Workers', openWorkers), missing: missingForWorkers },
   { ...functionSetup('function on Lambda', openLambda), missing: missingForLambda },
 ]

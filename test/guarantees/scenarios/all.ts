@@ -11,11 +11,9 @@ export const SCENARIOS: readonly Scenario[] = [...REPORTS, ...FAULTS, ...REMOVAL
   .flatMap((scenario) => (scenario.alsoTalking ? [scenario, talking(scenario)] : scenario))
 
 function talking(scenario: Scenario): Scenario {
-  const slowIn = scenario.registry ? true : scenario.slowIn
-  return { ...scenario, name: `${scenario.name}, talking`, talks: true, isTestOnly: true, slowIn }
+  return { ...scenario, name: `${scenario.name}, talking`, talks: true, isTestOnly: true }
 }
 
 function withRegistry(scenario: Scenario): Scenario {
-  const slowIn = scenario.slowIn === true || ['sidecars', 'cron per node']
-  return { ...scenario, name: `${scenario.name}, with a registry`, registry: {}, slowIn }
+  return { ...scenario, name: `${scenario.name}, with a registry`, registry: {} }
 }

@@ -18,7 +18,6 @@ export const DEPLOYS: readonly Scenario[] = [
   },
   {
     name: 'nodes that start together',
-    slowIn: ['sidecars', 'cron', 'cron per node'],
     alsoWithRegistry: true,
     isTestOnly: true,
     nodes: [],
@@ -37,7 +36,6 @@ export const DEPLOYS: readonly Scenario[] = [
   },
   {
     name: 'new node that dials nobody',
-    slowIn: ['controller', 'sidecars', 'cron', 'cron per node'],
     alsoWithRegistry: true,
     keepsDns: true,
     nodes: [1, 2],
@@ -55,7 +53,6 @@ export const DEPLOYS: readonly Scenario[] = [
   {
     name: 'rolling deploy',
     alsoTalking: true,
-    slowIn: ['cron', 'cron per node'],
     alsoWithRegistry: true,
     nodes: [1, 2, 3],
     startLimitS: 30,
@@ -84,7 +81,6 @@ export const DEPLOYS: readonly Scenario[] = [
   {
     name: 'scale to one and back',
     alsoTalking: true,
-    slowIn: ['cron', 'cron per node'],
     alsoWithRegistry: true,
     nodes: [1, 2, 3],
     async run(cluster, expect) {
@@ -103,7 +99,6 @@ export const DEPLOYS: readonly Scenario[] = [
   },
   {
     name: 'scale to zero and back',
-    slowIn: ['function', 'sidecars', 'cron', 'cron per node'],
     nodes: [1, 2],
     policy: { minPeers: 0 },
     async run(cluster, expect, { isCentral }) {
@@ -124,7 +119,6 @@ export const DEPLOYS: readonly Scenario[] = [
   {
     name: 'wrong cookie, corrected',
     alsoWithRegistry: true,
-    slowIn: ['cron per node'],
     nodes: [1, 2],
     async run(cluster, expect) {
       await cluster.list(3)
@@ -143,7 +137,6 @@ export const DEPLOYS: readonly Scenario[] = [
   },
   {
     name: 'two new nodes with the same wrong cookie',
-    slowIn: ['function', 'controller', 'cron', 'cron per node'],
     isTestOnly: true,
     nodes: [1, 2],
     async run(cluster, expect) {
@@ -159,7 +152,6 @@ export const DEPLOYS: readonly Scenario[] = [
   },
   {
     name: 'repair while all old nodes crash',
-    slowIn: ['cron', 'cron per node'],
     isTestOnly: true,
     nodes: [],
     async run(cluster, expect) {
@@ -196,7 +188,6 @@ export const DEPLOYS: readonly Scenario[] = [
   },
   {
     name: 'too few nodes for minPeers',
-    slowIn: true,
     isTestOnly: true,
     nodes: [1, 2, 3],
     policy: { minPeers: 2 },

@@ -7,7 +7,6 @@ import type { Scenario } from '../scenario.ts'
 export const FAULTS: readonly Scenario[] = [
   {
     name: 'killed node',
-    slowIn: ['cron per node'],
     nodes: [1, 2, 3],
     startLimitS: 30,
     async run(cluster, expect) {
@@ -22,7 +21,6 @@ export const FAULTS: readonly Scenario[] = [
   },
   {
     name: 'killed node that stays listed',
-    slowIn: true,
     alsoWithRegistry: true,
     keepsDns: true,
     isTestOnly: true,
@@ -52,7 +50,6 @@ export const FAULTS: readonly Scenario[] = [
   },
   {
     name: 'host without power',
-    slowIn: ['cron', 'cron per node'],
     nodes: [1, 2],
     hasShortTicks: true,
     async run(cluster, expect) {
@@ -70,7 +67,6 @@ export const FAULTS: readonly Scenario[] = [
     name: 'host without power before the first sync',
     // A client is not ready before that sync.
     onlyIn: ['controller', 'sidecars'],
-    slowIn: ['sidecars'],
     isTestOnly: true,
     nodes: [],
     hasShortTicks: true,
@@ -88,7 +84,6 @@ export const FAULTS: readonly Scenario[] = [
   {
     name: 'successor of an only node without power',
     onlyIn: ['function'],
-    slowIn: true,
     isTestOnly: true,
     nodes: [1],
     registry: {},
@@ -101,7 +96,6 @@ export const FAULTS: readonly Scenario[] = [
   },
   {
     name: 'suspend and resume',
-    slowIn: true,
     alsoWithRegistry: true,
     nodes: [1, 2, 3, 4],
     hasShortTicks: true,
@@ -117,7 +111,6 @@ export const FAULTS: readonly Scenario[] = [
   },
   {
     name: 'partition',
-    slowIn: ['cron per node'],
     alsoWithRegistry: true,
     nodes: [1, 2, 3, 4, 5],
     hasShortTicks: true,
@@ -134,10 +127,9 @@ export const FAULTS: readonly Scenario[] = [
     },
   },
   halfOpen('half-open connection', [1], [3]),
-  { ...halfOpen('partition that only one side has noticed', [1, 2], [3, 4]), slowIn: ['cron', 'cron per node'] },
+  halfOpen('partition that only one side has noticed', [1, 2], [3, 4]),
   {
     name: 'lock request that arrives with the end of its connection',
-    slowIn: ['cron', 'cron per node'],
     isTestOnly: true,
     nodes: [1, 2, 3],
     async run(cluster, expect, { name }) {
@@ -151,7 +143,6 @@ export const FAULTS: readonly Scenario[] = [
   },
   {
     name: 'broken pair',
-    slowIn: true,
     nodes: [1, 2, 3, 4],
     hasShortTicks: true,
     async run(cluster, expect) {
@@ -167,7 +158,6 @@ export const FAULTS: readonly Scenario[] = [
   },
   {
     name: 'new node that cannot reach a member',
-    slowIn: ['cron', 'cron per node'],
     alsoWithRegistry: true,
     nodes: [2, 3, 4],
     async run(cluster, expect) {
@@ -185,7 +175,6 @@ export const FAULTS: readonly Scenario[] = [
   },
   {
     name: 'three new nodes, one cannot reach a member',
-    slowIn: ['function', 'sidecars', 'cron', 'cron per node'],
     nodes: [4, 5, 6],
     async run(cluster, expect) {
       const heal = cluster.split([1], [6])
@@ -202,7 +191,6 @@ export const FAULTS: readonly Scenario[] = [
 function halfOpen(name: string, early: readonly number[], late: readonly number[]): Scenario {
   return {
     name,
-    slowIn: ['cron per node'],
     nodes: [1, 2, 3, 4],
     async run(cluster, expect) {
       const heal = cluster.split(early, late)

@@ -45,7 +45,6 @@ export const OUTAGES: readonly Scenario[] = [
   {
     name: 'deploy and restart while the source is suspect',
     policy: REMOVES,
-    slowIn: true,
     isTestOnly: true,
     nodes: [1, 2, 3, 4],
     async run(cluster, expect) {
@@ -93,7 +92,6 @@ export const OUTAGES: readonly Scenario[] = [
   },
   {
     name: 'rollcall cut off',
-    slowIn: ['cron per node'],
     nodes: [1, 2, 3],
     async run(cluster, expect) {
       const heal = cutOffDiscovery(cluster)
@@ -211,7 +209,6 @@ function wrongLookups(name: string, missing: readonly number[]): Scenario {
   return {
     name,
     policy: REMOVES,
-    slowIn: ['cron per node'],
     nodes: [1, 2, 3, 4],
     async run(cluster, expect) {
       await cluster.delist(...missing)

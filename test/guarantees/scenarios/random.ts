@@ -44,7 +44,6 @@ export function randomScenario(seed: number): Scenario {
     name: `${names.join(' + ')} (SIM_SEED=${seed})`,
     nodes: NODES,
     hasShortTicks: true,
-    slowIn: true,
     async run(cluster, expect) {
       const repairs: (() => unknown)[] = []
       for (const [index, name] of names.entries()) {

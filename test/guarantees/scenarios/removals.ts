@@ -2,8 +2,6 @@
 import type { Scenario } from '../scenario.ts'
 
 const COMMON = {
-  // Cron needs three minutes for a removal.
-  slowIn: ['cron', 'cron per node'],
   alsoTalking: true,
   isTestOnly: true,
   policy: { disconnect: 'absent', grace: '15s' },
@@ -17,7 +15,6 @@ const IDLE_LOOKUPS = 12
 export const REMOVALS: readonly Scenario[] = [
   {
     name: 'a source omits a healthy node for longer than the long delay',
-    slowIn: ['cron per node'],
     isTestOnly: true,
     // Three nodes always wait for the long delay.
     nodes: [1, 2, 3],
@@ -39,7 +36,7 @@ export const REMOVALS: readonly Scenario[] = [
     },
   },
   delisted('delisted node that keeps running', 'boot'),
-  { ...delisted('delisted node without rollcall', 'bootPassive'), slowIn: ['controller', ...COMMON.slowIn] },
+  delisted('delisted node without rollcall', 'bootPassive'),
   {
     ...COMMON,
     name: 'delisted node that drains',
