@@ -43,9 +43,8 @@ const STEPS: Readonly<Record<string, () => boolean | Promise<boolean>>> = {
     runTool('Linting infra', 'oxlint', '--type-aware', 'infra') &&
     runTool('Checking the format', 'biome', 'format', '.'),
   format: () => runTool('Formatting', 'biome', 'format', '--write', '.'),
-  units: () => runQuickTests('the unit tests and the end-to-end test', testFiles(UNIT_FILES)),
-  slow: () =>
-    runQuickTests('the slower tests', testFiles(['test/**/*.test.ts'], [WORLD_TESTS, UNIT_TESTS, ...UNIT_FILES])),
+  units: runUnitTests,
+  slow: runSlowTests,
   world: runWorldTests,
 }
 
@@ -68,15 +67,30 @@ function partOf(file: string): string {
   return Object.keys(PARTS).find((part) => matchesGlob(file, PARTS[part]))
 }
 
-function runQuickTests(title: string, files: readonly string[]): Promise<boolean> {
-  console.log(`Running ${title}...`)
-  return runQueues([[{ files, concurrency: 4, imports: ['dead-end.ts'] }]], QUICK_TIMEOUT_MS)
+function runUnitTests(): Promise<boolean> {
+  console.log('Running the unit tests and the end-to-end test...')
+  // In processes that end so soon, V8's last optimizing compiler takes more CPU time than it saves.
+  return runQuickTests(testFiles(UNIT_FILES), ['--no-turbofan'])
+}
+
+async function runSlowTests(): Promise<boolean> {
+  await useBundledCommand()
+  console.log('Running the slower tests...')
+  return await runQuickTests(testFiles(['test/**/*.test.ts'], [WORLD_TESTS, UNIT_TESTS, ...UNIT_FILES]))
+}
+
+function runQuickTests(files: readonly string[], flags: readonly string[] = []): Promise<boolean> {
+  return runQueues([[{ files, concurrency: 4, imports: ['dead-end.ts'], flags }]], QUICK_TIMEOUT_MS)
+}
+
+/** The tests start the command thousands of times, and its bundle starts in a third of the time. */
+async function useBundledCommand(): Promise<void> {
+  console.log('Packing the package...')
+  process.env.BUILT_CLI = (await pack()).cli
 }
 
 async function runWorldTests(): Promise<boolean> {
-  console.log('Packing the package...')
-  process.env.BUILT_CLI = (await pack()).cli
-
+  await useBundledCommand()
   console.log('Running the tests with real programs...')
   const last = isFull ? [...LAST, ...LAST_IN_FULL_RUN] : LAST
   const queues = [
@@ -116,7 +130,7 @@ if (unknown !== undefined) {
 }
 
 const records = mkdtempDisposableSync(join(tmpdir(), 'rollcall-times-'))
-process.once('exit', records.remove)
+process.once('exit', () => records.remove())
 const times: string[] = []
 for (const name of positionals) {
   process.env.TEST_TIMES = join(records.path, name)

@@ -103,7 +103,7 @@ export function describeOtherHosts({ directory, root, missing }: Installed): voi
         [member, { ...renewal, headers: { ...headers, prefer: 'return=representation' } }],
         [`${member}?revision=true`, { ...renewal, headers: { ...headers, accept: 'text/plain' } }],
         [`/v1/topologies/${topology}/plan`, { ...plan, headers }],
-      ]) {
+      ] as const) {
         assert.equal((await fetch(one.url + route, request)).status, 200, route)
       }
       return one

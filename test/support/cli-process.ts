@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { soon } from './until.ts'
 
-/** The file of the `rollcall` command. `npm run test:world` builds the bundle, which starts in a third of the time. */
+/** The file of the `rollcall` command. The steps `slow` and `world` of test/run.ts use the bundle. */
 export const CLI = process.env.BUILT_CLI ?? fileURLToPath(new URL('../../cli/main.ts', import.meta.url))
 
 // A test with a process that does not end, or does not say what it should, fails after this time. Without a limit it would only hang.

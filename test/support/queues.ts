@@ -12,6 +12,8 @@ export interface Queue {
   readonly concurrency: number
   /** The modules of this directory that each process loads first. */
   readonly imports?: readonly string[]
+  /** Further options of Node.js for each process. */
+  readonly flags?: readonly string[]
 }
 
 const COMMON_IMPORTS = ['compile-cache.js', 'whole-output.ts', 'time-file.ts']
@@ -24,8 +26,9 @@ export async function runQueues(stages: readonly Queue[][], timeoutMs: number): 
   const events = new PassThrough({ objectMode: true })
   let hasPassed = true
 
-  async function runQueue({ files, concurrency, imports = [] }: Queue): Promise<void> {
-    const execArgv = [...COMMON_IMPORTS, ...imports].map((file) => `--import=${import.meta.resolve(`./${file}`)}`)
+  async function runQueue({ files, concurrency, imports = [], flags = [] }: Queue): Promise<void> {
+    const preloads = [...COMMON_IMPORTS, ...imports].map((file) => `--import=${import.meta.resolve(`./${file}`)}`)
+    const execArgv = [...flags, ...preloads]
     const waiting = files.values()
 
     // Each file has its own `run`: with several, Node.js holds back a file's results until all earlier ones have ended.
