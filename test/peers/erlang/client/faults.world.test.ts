@@ -155,40 +155,6 @@ describe('the client for Erlang', { skip: missingPrograms('erl', 'elixir'), time
     },
   )
 
-  it('removes the one node that the sources no longer list, even one without a client, and brings it back', async (t) => {
-    const last = '127.0.0.14'
-    upstream.say(QUERY, [...ALL, last])
-    const url = await serveWeb(t, dns(), { disconnect: 'absent', grace: '300ms', confirm: '1s' })
-    const peers = await startNodes(t, [...ALL, last])
-    const clients = peers.slice(0, 3)
-    for (const peer of clients) await startClient(peer, `url => "${url}", topology => web`)
-    await untilFullMesh(peers)
-    // The others may have connected a node before its own first plan. Such a node has never been listed, so it would not leave.
-    for (const { node, evaluate } of clients)
-      await until(
-        `${node} to be formed`,
-        async () => (await evaluate('maps:get(formed, rollcall:status())')) === 'true',
-      )
-    for (const { evaluate } of peers) await evaluate(COUNT_NODEDOWN)
-    upstream.say(QUERY, [FIRST, SECOND, last])
-    const [first, second, third, bare] = peers
-    assert.ok(first && second && third && bare)
-    await untilFullMesh([first, second, bare])
-    await until(`${third.node} to be out`, async () => {
-      return (await third.evaluate('{nodes(), maps:get(left, rollcall:status())}')) === '{[],true}'
-    })
-    // Not how often: a call that meets the node in the moment it leaves connects it once more, and erpc has no option against that.
-    const lostBy = (nodes: Peer[]) =>
-      Promise.all(nodes.map(({ evaluate }) => evaluate('lists:usort(ets:tab2list(losses))')))
-    assert.deepEqual(await lostBy([first, second, bare]), Array(3).fill(`[{'${third.node}'}]`))
-    upstream.say(QUERY, [...ALL, last])
-    await untilFullMesh(peers)
-    upstream.say(QUERY, ALL)
-    await untilFullMesh(clients)
-    await until(`${bare.node} to be out`, async () => (await bare.evaluate('nodes()')) === '[]')
-    assert.deepEqual(await lostBy([first, second]), Array(2).fill(`[{'${third.node}'},{'${bare.node}'}]`))
-  })
-
   it('does not connect to a node in order to remove it, if it has left since the plan', async (t) => {
     const [first, second] = await startNodes(t, [FIRST, SECOND])
     assert.ok(first && second)

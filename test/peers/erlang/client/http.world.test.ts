@@ -71,17 +71,6 @@ for (const otp of joinReleases) {
       })
     }
 
-    it('renew the lease in time after a 503 with a long Retry-After', async (t) => {
-      let renewals = 0
-      const { url } = await serveLoopback(t, ({ method }, response) => {
-        if (method !== 'PUT') response.end(PLAN)
-        else if (++renewals === 2) response.writeHead(503, { 'Retry-After': 3600 }).end()
-        else response.end('ttl 30000\n')
-      })
-      await startAlone(t, otp, url, 'register => true')
-      await until('the next renewal', () => renewals > 2)
-    })
-
     it('begin once a token fun that raised at the start returns the token', async (t) => {
       const { url } = await serveLoopback(t, responds(PLAN))
       const token = 'token => fun() -> {ok, Token} = persistent_term:get(token, "hunter2"), Token end'

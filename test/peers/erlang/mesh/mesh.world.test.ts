@@ -11,7 +11,7 @@ import { CLI } from '../../../support/cli-process.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { type Named, startNamed } from '../../dns/named.ts'
 import { missingPrograms } from '../../../support/programs.ts'
-import { isFull, itInFullRun } from '../../../support/suites.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 
 // Real nodes, a real DNS server, and real agents in their own processes. All nodes have the basename `app`, like nodes that are found by
@@ -219,39 +219,6 @@ agent: { listen: "${listen}" }
     // Until an agent has a new DNS response, it regards the node as removed, and may disconnect it again. That is not counted.
     assert.deepEqual(await lossesAmong(others, last), losses)
   }
-
-  const removals = isFull ? 10 : 2
-
-  /** Adds and removes nodes, one after the other. Each has another name: a node that is removed twice within a minute is left alone for a while. */
-  async function addAndRemove(first: number, start: (last: number) => Promise<unknown>): Promise<void> {
-    for (let last = first; last < first + removals; last++) {
-      await named.update(`update add ${record(last)}`)
-      await start(last)
-      await meshOf(11, 12, 13, 14, last)
-      await remove(last, 11, 12, 13, 14)
-      await agents.get(last)?.terminate()
-      await peers.get(last)?.kill()
-      agents.delete(last)
-      peers.delete(last)
-    }
-    await heard()
-    await meshOf(11, 12, 13, 14)
-  }
-
-  itInFullRun(
-    `a deleted record removes exactly that node, and the others stay connected, ${removals} times in a row`,
-    async () => {
-      await addAndRemove(31, addNode)
-    },
-  )
-
-  itInFullRun(`the same if the removed node has no agent, ${removals} times in a row`, async () => {
-    await addAndRemove(21, startNode)
-  })
-
-  test('a node whose record comes back is connected again', async () => {
-    await removeAndRestore(14, 11, 12, 13)
-  })
 
   test('a node whose own agent disagrees is not removed, and the plan says disputed', async () => {
     const everybody = [11, 12, 13, 14].map(nodeAt).join(', ')

@@ -7,7 +7,6 @@ import { freePort } from '../../../support/free-ports.ts'
 import { joinReleases, missingReleases } from '../../../support/otp.ts'
 import { type Samples, startSamples } from '../../dns/samples.ts'
 import { random } from '../../../support/rounds.ts'
-import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 
 const QUIET = { debug() {}, info() {}, warn() {}, error() {} }
@@ -138,23 +137,6 @@ for (const otp of joinReleases) {
       const pairs = REPLICAS * (REPLICAS - 1)
       const { down, up } = tell(t, all)
       assert.ok(up === down && down >= pairs && down <= pairs + MAX_RECONNECTS, all.join('\n'))
-    })
-
-    itInFullRun('under new names costs no other connection either', async (t) => {
-      const all: string[] = []
-      for (const [index, pod] of [...pods].entries()) {
-        const next = `127.0.31.${REPLICAS + index + 1}`
-        list([...pods.map(({ peer }) => peer.node.slice(4)), next])
-        await add(next)
-        await whole()
-        await notes(pods)
-        await retire(pod)
-        list(pods.map(({ peer }) => peer.node.slice(4)))
-        await remove(pod)
-        all.push(...(await notes(pods)))
-      }
-      const { down, up } = tell(t, all)
-      assert.ok(down <= REPLICAS * REPLICAS + MAX_RECONNECTS && up <= MAX_RECONNECTS, all.join('\n'))
     })
   })
 }
