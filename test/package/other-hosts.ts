@@ -61,7 +61,7 @@ export function describeOtherHosts({ directory, root, missing }: Installed): voi
 
       async function start() {
         const port = await freePort()
-        const own = { BIND: '127.0.0.1', PORT: String(port), DENO_SERVE_ADDRESS: `tcp:127.0.0.1:${port}`, HOME: cwd }
+        const own = { BIND: '127.0.0.1', PORT: String(port), HOME: cwd }
         const env = { ...own, DATABASE_URL: postgres.url, ROLLCALL_CONFIG: JSON.stringify(config) }
         const child = spawn(program, args, { cwd, env })
         let output = ''
@@ -129,6 +129,11 @@ export function describeOtherHosts({ directory, root, missing }: Installed): voi
       const local = commands.replace(/^npx supabase .*/m, '').replace('npx esbuild', join(MODULES, '.bin/esbuild'))
       await run(['sh', '-ec', local], { cwd, bin: dirname(NODE) })
       const functionPath = 'supabase/functions/rollcall'
+      // Supabase chooses the address, as this does.
+      const host = `const { serve, env } = Deno
+        Deno.serve = (handler) => serve({ hostname: '127.0.0.1', port: Number(env.get('PORT')) }, handler)
+        await import('./${functionPath}/index.ts')`
+      await writeFile(join(cwd, 'supabase-host.js'), host)
       // Deno takes pg from node_modules, and downloads nothing.
       const flags = [
         '--allow-all',
@@ -136,7 +141,7 @@ export function describeOtherHosts({ directory, root, missing }: Installed): voi
         '--no-config',
         `--import-map=${functionPath}/deno.json`,
       ]
-      await check(t, 'supabase', [OLDEST_DENO, 'run', ...flags, `${functionPath}/index.ts`], '/rollcall')
+      await check(t, 'supabase', [OLDEST_DENO, 'run', ...flags, 'supabase-host.js'], '/rollcall')
     })
   })
 }
