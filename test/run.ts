@@ -70,7 +70,7 @@ function partOf(file: string): string {
 function runUnitTests(): Promise<boolean> {
   console.log('Running the unit tests and the end-to-end test...')
   // In processes that end so soon, V8's last optimizing compiler takes more CPU time than it saves.
-  return runQuickTests(testFiles(UNIT_FILES), ['--no-turbofan'])
+  return runQuickTests(testFiles(UNIT_FILES), ['--no-turbofan', '--min-semi-space-size=32', '--max-semi-space-size=32'])
 }
 
 async function runSlowTests(): Promise<boolean> {
