@@ -13,7 +13,6 @@ import {
   CPU_BOUND,
   FULL_ONLY,
   GUARANTEES,
-  LAST,
   LAST_IN_FULL_RUN,
   OWN_PROCESS,
   PARTS,
@@ -92,7 +91,7 @@ async function useBundledCommand(): Promise<void> {
 async function runWorldTests(): Promise<boolean> {
   await useBundledCommand()
   console.log('Running the tests with real programs...')
-  const last = isFull ? [...LAST, ...LAST_IN_FULL_RUN] : LAST
+  const last = isFull ? LAST_IN_FULL_RUN : []
   const queues = [
     // These wait for real programs most of the time, so two cores can run four.
     { files: testFiles([WORLD_TESTS], [...GUARANTEES, ...CPU_BOUND, ...BACKGROUND, ...last]), concurrency: 4 },

@@ -26,7 +26,7 @@ const withErlang = { skip: missingPrograms('erl') }
 const withTerminal = { skip: missingPrograms('erl', 'python3') }
 
 describe('npm run demo', () => {
-  it('connects Erlang nodes with the client, and ends by itself without a terminal', withErlang, async (t) => {
+  itInFullRun('connects Erlang nodes with the client, and ends by itself without a terminal', withErlang, async (t) => {
     const demo = await startDemo(t)
     const { stdout } = await demo.endsWith(0)
     assert.match(stdout, /rollcall serve.*starting 5 Erlang nodes.*rollcall:start_link.*ada had \d of 4 peers/s)

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { delimiter, dirname, join } from 'node:path'
 import { json } from 'node:stream/consumers'
-import { after, describe, test } from 'node:test'
+import { describe, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { type Deployment, readDeployment, readScheduled } from '../../cli/deploy/index.ts'
@@ -17,6 +17,7 @@ import { claim } from '../../core/registry/lease.ts'
 import { nodeName } from '../../core/model/node-name.ts'
 import { openDynamodbStore } from '../../functions/stores/dynamodb.ts'
 import { serveLoopback } from '../support/loopback.ts'
+import { itInFullRun } from '../support/suites.ts'
 import { until } from '../support/until.ts'
 import { directoryWith } from '../cli/set-up.ts'
 
@@ -563,7 +564,7 @@ auth: [{ name: agents, sha256: "\${AGENTS_SHA256}" }]`
       assert.deepEqual([given.statusCode, requests.length], [401, 1])
     })
 
-    test('says in one line what is wrong with the config', async (t) => {
+    itInFullRun('says in one line what is wrong with the config', async (t) => {
       const failed = await synth(await directoryWith(t), 'topologies: { web: { sources: [none] } }').then(
         () => assert.fail('expected a refusal'),
         (error: { stderr: string }) => error.stderr,

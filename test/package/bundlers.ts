@@ -13,6 +13,7 @@ import { serveLoopback } from '../support/loopback.ts'
 import { startBrowser } from '../support/browser.ts'
 import { assertBelowCeiling } from '../support/bundle-ceilings.ts'
 import { missingPrograms } from '../support/programs.ts'
+import { itInFullRunOr } from '../support/suites.ts'
 import { partsOf } from '../support/worker-bundle.ts'
 import { installed } from '../lab/runtimes/hosts.ts'
 import { NODE, PROGRAMS, textOf } from './bundled-programs.ts'
@@ -130,16 +131,20 @@ export function checkBundles({ directory }: Pick<Installed, 'directory'>, bin: s
     for (const [does, program] of Object.entries(PROGRAMS)) {
       for (const platform of program.needsNode ? (['node'] as const) : (['node', 'browser'] as const)) {
         for (const [bundler, bundle] of Object.entries(BUNDLERS)) {
-          it(`${program.entry} ${does}: ${bundler}, ${platform}`, { timeout: 120_000 }, async (t) => {
-            const root = await mkdtemp(join(directory, 'bundled-'))
-            const { url } = await serveLoopback(t, siteOf(join(root, 'dist')))
-            await writeFile(join(root, 'main.js'), textOf(program, url))
-            const file = await bundle(root, platform)
-            const printed = await (platform === 'node'
-              ? run(['node', file], { cwd: root, bin })
-              : printedBy(`${url}/index.html`))
-            assert.equal(/^gives (.*)/m.exec(printed)?.[1], JSON.stringify(program.gives))
-          })
+          itInFullRunOr((bundler === 'Vite') === (platform === 'browser'))(
+            `${program.entry} ${does}: ${bundler}, ${platform}`,
+            { timeout: 120_000 },
+            async (t) => {
+              const root = await mkdtemp(join(directory, 'bundled-'))
+              const { url } = await serveLoopback(t, siteOf(join(root, 'dist')))
+              await writeFile(join(root, 'main.js'), textOf(program, url))
+              const file = await bundle(root, platform)
+              const printed = await (platform === 'node'
+                ? run(['node', file], { cwd: root, bin })
+                : printedBy(`${url}/index.html`))
+              assert.equal(/^gives (.*)/m.exec(printed)?.[1], JSON.stringify(program.gives))
+            },
+          )
         }
       }
     }

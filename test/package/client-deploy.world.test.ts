@@ -46,15 +46,15 @@ describe('a rolling deploy with the Erlang client keeps one singleton, all conne
   after(() => release?.remove())
 
   for (const { name, deploy, skip } of HOSTS) {
-    // The guarantees and client/function-hosts.world.test.ts have the client behind the other hosts.
-    if (deploy !== deployServe && !isFull) continue
+    // The usual run tests the client behind Lambda in test/peers/erlang/client/function-hosts.world.test.ts.
+    if (deploy === deployLambda && !isFull) continue
     it(`against ${name}`, { skip }, async (t) => {
       const deployed = await deploy(t, installed)
       const gate = await openGate(t, deployed.url)
       const cluster = await openReleases(t, release, { ...deployed, url: gate.url })
       await coldStart(t, cluster)
       for (let count = 0; count < SIZE; count++) await replaceOldest(cluster)
-      if (deploy === (isFull ? deployWorker : deployServe)) await surviveFaults(cluster, gate)
+      if (deploy === deployWorker) await surviveFaults(cluster, gate)
       await untilConnected(deployed, cluster)
     })
   }

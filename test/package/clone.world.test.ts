@@ -8,7 +8,7 @@ import { delimiter, join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import manifest from '../../package.json' with { type: 'json' }
 import { createDirectory } from '../support/directory.ts'
-import { isFull, itInFullRun, itInFullRunOr } from '../support/suites.ts'
+import { describeInFullRun, isFull, itInFullRun } from '../support/suites.ts'
 import { until } from '../support/until.ts'
 import { copyClone } from './clone.ts'
 import { run } from './installed.ts'
@@ -100,17 +100,14 @@ for (const { version, bin, missing } of isFull ? promisedNodes() : [oldestNode()
 
 const unsupported = unsupportedNode()
 
-describe(`a fresh clone on Node ${unsupported.version}`, { skip: unsupported.missing }, () => {
+describeInFullRun(`a fresh clone on Node ${unsupported.version}`, { skip: unsupported.missing }, () => {
   for (const script of ['demo', 'prepare']) {
-    itInFullRunOr(script === 'demo')(
-      `npm run ${script} names the Node.js that it needs, and installs nothing`,
-      async (t) => {
-        const cwd = await createDirectory(t)
-        await copyClone(cwd)
-        const running = run(['npm', 'run', script], { cwd, bin: unsupported.bin })
-        await assert.rejects(running, /needs Node\.js 26 or later, but this is v20/)
-        assert.equal(existsSync(join(cwd, 'node_modules')), false)
-      },
-    )
+    it(`npm run ${script} names the Node.js that it needs, and installs nothing`, async (t) => {
+      const cwd = await createDirectory(t)
+      await copyClone(cwd)
+      const running = run(['npm', 'run', script], { cwd, bin: unsupported.bin })
+      await assert.rejects(running, /needs Node\.js 26 or later, but this is v20/)
+      assert.equal(existsSync(join(cwd, 'node_modules')), false)
+    })
   }
 })

@@ -161,7 +161,7 @@ topologies: { web: { sources: [{ static: { nodes: [a@127.0.0.1, b@127.0.0.1] } }
       },
     )
 
-    it('pass wrangler deploy, which refuses a config that was broken later', async (t) => {
+    itInFullRun('pass wrangler deploy, which refuses a config that was broken later', async (t) => {
       const deploy = () => run(['npx', 'wrangler', 'deploy', '--dry-run'], { cwd: worker, bin })
       assert.match(await deploy(), /Total Upload/)
       const file = join(worker, 'rollcall.yaml')

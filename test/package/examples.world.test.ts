@@ -12,7 +12,7 @@ import tools from '../package.json' with { type: 'json' }
 import { startEpmd } from '../peers/erlang/erlang.ts'
 import { freePort } from '../support/free-ports.ts'
 import { missingPrograms } from '../support/programs.ts'
-import { isFull, itInFullRun, itInFullRunOr } from '../support/suites.ts'
+import { isFull, itInFullRun } from '../support/suites.ts'
 import { installPackage, run } from './installed.ts'
 import { start } from './terminal.ts'
 
@@ -81,15 +81,11 @@ describe('examples/hono', { skip: missing }, () => {
     ['npm', NPM, false],
     ['pnpm', pnpm, missingPrograms('pnpm')],
   ] as const) {
-    itInFullRunOr(name === 'npm')(
-      `compiles beside a source with another version of zod, installed by ${name}`,
-      { skip },
-      async () => {
-        const cwd = await install('hono', { packages: [pinned('zod-oldest')], installer })
-        await writeFile(join(cwd, 'source.ts'), SCHEMA)
-        assert.equal(await run([TSC], { cwd, bin }), '')
-      },
-    )
+    itInFullRun(`compiles beside a source with another version of zod, installed by ${name}`, { skip }, async () => {
+      const cwd = await install('hono', { packages: [pinned('zod-oldest')], installer })
+      await writeFile(join(cwd, 'source.ts'), SCHEMA)
+      assert.equal(await run([TSC], { cwd, bin }), '')
+    })
   }
 
   itInFullRun(
@@ -179,7 +175,7 @@ describe('examples/plugin', { skip: missing }, () => {
 })
 
 describe('examples/elixir', { skip: missing || missingPrograms('elixir', 'epmd') }, () => {
-  it('connects three nodes, and stops them and the function at Ctrl-C', async (t) => {
+  itInFullRun('connects three nodes, and stops them and the function at Ctrl-C', async (t) => {
     const [cwd, epmd, port] = [await install('elixir'), await startEpmd(), await freePort()]
     t.after(() => epmd.stop())
     const cluster = start(t, ['npm', 'start'], { cwd, env: { ERL_EPMD_PORT: epmd.port, PORT: port } })

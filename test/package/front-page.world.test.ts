@@ -65,7 +65,7 @@ describe('the README, in a fresh clone', { skip: missing || missingPrograms('cur
     assert.ok(!(await readFile(join(cwd, '.dev.vars'), 'utf8')).includes(token))
   })
 
-  it('connects three nodes with cron jobs, and stops all at Ctrl-C', async (t) => {
+  itInFullRun('connects three nodes with cron jobs, and stops all at Ctrl-C', async (t) => {
     const epmd = await startEpmd()
     t.after(() => epmd.stop())
     const { hasPeers, interrupt, output } = type(t, runCron, { ERL_EPMD_PORT: epmd.port, PORT: await freePort() })

@@ -69,17 +69,21 @@ describe('an install from git', { skip: missingPrograms('git', 'yarn', 'pnpm') }
 
   describe('builds the main branch', () => {
     const [, current] = promisedNodes()
-    for (const node of isFull ? [oldestNode(), current] : [oldestNode()]) {
+    for (const node of [oldestNode(), current]) {
       const skip = node.missing || missingPrograms('erl')
-      it(`with npm install on Node ${node.version}, and the command connects three Erlang nodes`, {
-        skip,
-      }, async (t) => {
-        const directory = await project()
-        await run(['npm', 'install', '--prefer-offline', address], { cwd: directory, bin: node.bin })
-        await checkProject(directory)
-        const program = [join(node.bin, 'node'), join(directory, 'node_modules/.bin/rollcall')] as const
-        await connectThreeNodes(t, { program: () => program })
-      })
+      itInFullRun(
+        `with npm install on Node ${node.version}, and the command connects three Erlang nodes`,
+        {
+          skip,
+        },
+        async (t) => {
+          const directory = await project()
+          await run(['npm', 'install', '--prefer-offline', address], { cwd: directory, bin: node.bin })
+          await checkProject(directory)
+          const program = [join(node.bin, 'node'), join(directory, 'node_modules/.bin/rollcall')] as const
+          await connectThreeNodes(t, { program: () => program })
+        },
+      )
     }
 
     itInFullRun('with yarn add', async () => {

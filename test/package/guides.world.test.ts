@@ -97,7 +97,7 @@ async function startMachines(t: TestContext, { cwd, name, family }: { cwd: strin
 describe('Elixir releases form a cluster by following', {
   skip: missing || missingPrograms('elixir', 'named', 'curl') || missingNamespaces(),
 }, () => {
-  it('docs/guides/fly.md, in a network with only IPv6', async (t) => {
+  itInFullRun('docs/guides/fly.md, in a network with only IPv6', async (t) => {
     const page = sectionOf(await guide('docs/guides/fly.md'), 'With a controller')
     const cwd = await buildRelease('shop', page)
     await writeFile(join(cwd, 'fly.toml'), "app = 'shop'\nprimary_region = 'ams'\n")
@@ -168,7 +168,7 @@ describe('Elixir releases form a cluster by following', {
     await ask(own, lineOf(page, /^node_modules\/\.bin\/(rollcall doctor)/m))
   })
 
-  it('docs/guides/scheduled.md, with a job on each machine and a function that queries DNS', async (t) => {
+  itInFullRun('docs/guides/scheduled.md, with a job on each machine and a function that queries DNS', async (t) => {
     const page = await guide('docs/guides/scheduled.md')
     const cwd = await buildRelease('app')
     const { own, hosts, start, ask, untilConnected } = await startMachines(t, { cwd, name: 'app', family: 4 })

@@ -12,7 +12,6 @@ import { hosts } from '../lab/runtimes/hosts.ts'
 import { freePort, freePorts } from '../support/free-ports.ts'
 import { serveLoopback } from '../support/loopback.ts'
 import { linesBelow } from '../support/printed-steps.ts'
-import { itInFullRun } from '../support/suites.ts'
 import { soon, until } from '../support/until.ts'
 import { call, missingHost, openAccount, shell } from './cloud-account.ts'
 import { installPackage, installProject } from './installed.ts'
@@ -126,59 +125,53 @@ describe('JavaScript services that follow the printed steps', {
   let created
   const project = () => (created ??= createProject())
 
-  itInFullRun(
-    'drop no running peer through a kill, a rolling deploy, a token rotation and a long outage',
-    async (t) => {
-      const { cwd, directory, printed } = await project()
-      const follow = await openAccount(t, 'worker')
-      const deploy = () => follow(linesBelow(printed, 'Deploy the function'), cwd)
-      const [worker] = await deploy()
-      const route = await openRoute(t, worker.url)
-      const fleet = openFleet(t, { cwd, url: route.url })
-      const [, oldToken] = /ROLLCALL_TOKEN=(\S+)/.exec(printed)
-      // The services start in the order of their names, as they list each other.
-      const ports = (await freePorts(2 * RUNTIMES.length - 1)).toSorted((a, b) => a - b)
-      const [oldPorts, newPorts] = [ports.slice(0, RUNTIMES.length), ports.slice(RUNTIMES.length)]
-      for (const [index, port] of oldPorts.entries()) await fleet.start(RUNTIMES[index], port, oldToken)
-      await fleet.untilSettled()
+  it('drop no running peer through a kill, a rolling deploy, a token rotation and a long outage', async (t) => {
+    const { cwd, directory, printed } = await project()
+    const follow = await openAccount(t, 'worker')
+    const deploy = () => follow(linesBelow(printed, 'Deploy the function'), cwd)
+    const [worker] = await deploy()
+    const route = await openRoute(t, worker.url)
+    const fleet = openFleet(t, { cwd, url: route.url })
+    const [, oldToken] = /ROLLCALL_TOKEN=(\S+)/.exec(printed)
+    // The services start in the order of their names, as they list each other.
+    const ports = (await freePorts(2 * RUNTIMES.length - 1)).toSorted((a, b) => a - b)
+    const [oldPorts, newPorts] = [ports.slice(0, RUNTIMES.length), ports.slice(RUNTIMES.length)]
+    for (const [index, port] of oldPorts.entries()) await fleet.start(RUNTIMES[index], port, oldToken)
+    await fleet.untilSettled()
 
-      await fleet.stop(oldPorts.at(-1), 'SIGKILL')
-      await fleet.untilSettled()
+    await fleet.stop(oldPorts.at(-1), 'SIGKILL')
+    await fleet.untilSettled()
 
-      const issued = await shell(
-        'node_modules/.bin/rollcall token --name agents-2 --verbs read,plan,register',
-        directory,
-      )
-      const [, token] = /^token +(\S+)/m.exec(issued)
-      const config = join(directory, 'rollcall.yaml')
-      await appendFile(config, /^ {2}- \{ name: .*\n/m.exec(issued)[0])
-      await deploy()
-      const stops = []
-      for (const [index, port] of newPorts.entries()) {
-        await fleet.start(RUNTIMES[index], port, token)
-        stops.push(fleet.stop(oldPorts[index], 'SIGTERM'))
-      }
-      for (const ending of await Promise.all(stops)) assert.deepEqual(ending, [0, null])
-      await writeFile(config, (await readFile(config, 'utf8')).replace(/^.* name: agents,.*\n/m, ''))
-      await deploy()
-      assert.equal((await call(worker, oldToken)).status, 401)
-      await fleet.untilSettled()
+    const issued = await shell('node_modules/.bin/rollcall token --name agents-2 --verbs read,plan,register', directory)
+    const [, token] = /^token +(\S+)/m.exec(issued)
+    const config = join(directory, 'rollcall.yaml')
+    await appendFile(config, /^ {2}- \{ name: .*\n/m.exec(issued)[0])
+    await deploy()
+    const stops = []
+    for (const [index, port] of newPorts.entries()) {
+      await fleet.start(RUNTIMES[index], port, token)
+      stops.push(fleet.stop(oldPorts[index], 'SIGTERM'))
+    }
+    for (const ending of await Promise.all(stops)) assert.deepEqual(ending, [0, null])
+    await writeFile(config, (await readFile(config, 'utf8')).replace(/^.* name: agents,.*\n/m, ''))
+    await deploy()
+    assert.equal((await call(worker, oldToken)).status, 401)
+    await fleet.untilSettled()
 
-      route.isDown = true
-      const isEmpty = async () =>
-        (await (await call(worker, token)).json()).members.every(({ status }) => status !== 'up')
-      await until('all leases to expire', isEmpty, { intervalMs: 2_000 })
-      await fleet.untilAll('the error', ({ error }) => error !== undefined)
-      route.isDown = false
-      const [check] = linesBelow(printed, 'Check the cluster')
-      const status = () => shell(check, directory, [`ROLLCALL_URL=${worker.url}`, `ROLLCALL_TOKEN=${token}`])
-      const isConnected = async () => /web: connected\n +All 3 members are registered/.test(await status())
-      await until(check, isConnected, { intervalMs: 5_000 })
-      await fleet.untilSettled()
-      assert.deepEqual(fleet.dropped, [])
-      assert.deepEqual(new Set(route.methods), new Set(['PUT', 'websocket', 'DELETE']))
-    },
-  )
+    route.isDown = true
+    const isEmpty = async () =>
+      (await (await call(worker, token)).json()).members.every(({ status }) => status !== 'up')
+    await until('all leases to expire', isEmpty, { intervalMs: 2_000 })
+    await fleet.untilAll('the error', ({ error }) => error !== undefined)
+    route.isDown = false
+    const [check] = linesBelow(printed, 'Check the cluster')
+    const status = () => shell(check, directory, [`ROLLCALL_URL=${worker.url}`, `ROLLCALL_TOKEN=${token}`])
+    const isConnected = async () => /web: connected\n +All 3 members are registered/.test(await status())
+    await until(check, isConnected, { intervalMs: 5_000 })
+    await fleet.untilSettled()
+    assert.deepEqual(fleet.dropped, [])
+    assert.deepEqual(new Set(route.methods), new Set(['PUT', 'websocket', 'DELETE']))
+  })
 
   it('start and then exit by themselves unless they are live, without a url and with a function that is silent or refuses them', async (t) => {
     const { cwd } = await project()

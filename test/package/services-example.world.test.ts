@@ -12,7 +12,6 @@ import { WORKER_PACKAGES } from '../../cli/init/worker.ts'
 import { createDirectory } from '../support/directory.ts'
 import { freePort, freePorts } from '../support/free-ports.ts'
 import { startServe } from '../support/serve-process.ts'
-import { itInFullRun } from '../support/suites.ts'
 import { HANG_MS, soon, until } from '../support/until.ts'
 import { installPackage, run } from './installed.ts'
 import { start } from './terminal.ts'
@@ -125,7 +124,7 @@ describe('examples/services', { skip: missing, concurrency: true }, () => {
     retryless = await withoutRetry()
   })
 
-  itInFullRun('loses no request in three rolling deploys, without its retry', async (t) => {
+  it('loses no request in three rolling deploys, without its retry', async (t) => {
     const system = await startSystem(t, retryless)
     const envFile = system.printed(/--env-file (\S+)/)
     const database = system.printed(/Take a database down: mv (\S+)/)
@@ -217,7 +216,7 @@ describe('examples/services', { skip: missing, concurrency: true }, () => {
     await until('two calls in a row that succeed', async () => (await statusOf()) === 200 && (await statusOf()) === 200)
   })
 
-  itInFullRun('stops everything if a port is in use', async (t) => {
+  it('stops everything if a port is in use', async (t) => {
     const ports = await freePorts(6)
     const server = createServer().listen(ports[1], '127.0.0.1')
     t.after(() => server.close())

@@ -45,10 +45,16 @@ export const FULL_ONLY: readonly string[] = [
   'test/package/first-deploy-check.world.test.ts',
   // Mutation tests of the input limits.
   'test/lab/mutants/bounds.world.test.ts',
-  // Long stories with Elixir releases. Each of their steps has a shorter test in the usual run.
-  'test/package/project-story.world.test.ts',
-  'test/peers/elixir/{builds,environments,rolling-deploy}.world.test.ts',
+  // Long stories with deployed projects or Elixir releases. Each of their steps has a shorter test in the usual run.
+  'test/package/{client-deploy,first-deploy,javascript,platform-guides,project-story,services-example}.world.test.ts',
+  'test/peers/elixir/{builds,environments,migration,node-address,release,rolling-deploy}.world.test.ts',
   'test/peers/kubernetes/two-apps.world.test.ts',
+  // Further cases of what a scenario of the guarantees has.
+  'test/peers/erlang/client/bad-node.world.test.ts',
+  'test/peers/erlang/controller/{broken-pairs,network,partitions,resume}.world.test.ts',
+  'test/peers/erlang/mesh/{mesh,mixed-mesh,rollout-losses}.world.test.ts',
+  // Searches of the removal rules. The usual run has their stories and properties.
+  'test/lab/{exhaustive,sim/prices}.world.test.ts',
   // Minutes of faults or load. Shorter tests in the usual run use the same programs.
   'test/infra/dead-cluster.world.test.ts',
   'test/peers/erlang/mesh/chaos.world.test.ts',
@@ -76,14 +82,10 @@ export const CPU_BOUND: readonly string[] = [
   'test/peers/containers/docker.world.test.ts',
 ]
 
-/** These need a machine to themselves, so they run after all others. */
-export const LAST: readonly string[] = [
+/** These need a machine to themselves, so the full run has them after all others. */
+export const LAST_IN_FULL_RUN: readonly string[] = [
   // A drain is safe only if the gateway sends its request within half a second of reading its peers.
   'test/package/services-example.world.test.ts',
-]
-
-/** In the full run, these do too. */
-export const LAST_IN_FULL_RUN: readonly string[] = [
   // moto must list megabytes within the store's timeout.
   'test/contract/dynamodb-store.world.test.ts',
   // 200 members must complete their handshakes within the dial timeout.

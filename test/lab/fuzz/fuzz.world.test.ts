@@ -4,7 +4,7 @@ import { oldFindings } from './findings.ts'
 import { runTarget } from './run.ts'
 import { bytesOf } from './target.ts'
 import { targets } from './targets.ts'
-import { isFull } from '../../support/suites.ts'
+import { isFull, itInFullRunOr } from '../../support/suites.ts'
 
 // A fixed seed without findings, so that the test always gives the same result. The nightly run sets a new one.
 const SEED = Number(process.env.FUZZ_SEED ?? 20_261_121)
@@ -24,7 +24,7 @@ describe('fuzzing', { concurrency: 2 }, () => {
   }
 
   for (const { target, what, input } of oldFindings) {
-    test(`${target}: ${what}; not any more`, async (t) => {
+    itInFullRunOr(!what.startsWith('very many'))(`${target}: ${what}; not any more`, async (t) => {
       const { run, close } = (await targets[target]?.()) ?? assert.fail()
       t.after(() => close?.())
       await run(bytesOf(input))

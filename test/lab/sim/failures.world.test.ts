@@ -30,8 +30,8 @@ for (const [title, scenarios] of [
   ['the faults with which libcluster was measured', libclusterFaults],
 ] as const) {
   describe(`${title}, in a mesh of real agents`, () => {
-    // The stories and the guarantees have the same kinds of fault, so the usual run takes every second one.
-    for (const scenario of scenarios.filter((_, index) => isFull || index % 2 === 0)) {
+    // The stories and the guarantees have the same kinds of fault, so the usual run takes every third one.
+    for (const scenario of scenarios.filter((_, index) => isFull || index % 3 === 0)) {
       test(`${scenario.name}: ${scenario.about}; no member is disconnected, and the mesh recovers`, async () => {
         const { metrics, violations } = await runMeasured(scenario, { seed: SEED, invariants })
         assert.deepEqual(violations, [])

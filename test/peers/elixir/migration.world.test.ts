@@ -2,11 +2,10 @@
 // No source lists the old build, and it has no client, yet it must not be taken for a guest.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import { after, before, describe, type TestContext } from 'node:test'
+import { after, before, describe, it, type TestContext } from 'node:test'
 import { COOKIE, openCluster } from '../../support/cluster.ts'
 import { type Host, missingNamespaces } from '../../support/namespaces.ts'
 import { missingReleases } from '../../support/otp.ts'
-import { itInFullRun, itInFullRunOr } from '../../support/suites.ts'
 import { until } from '../../support/until.ts'
 import { SOURCES } from '../erlang/client/erlang-client.ts'
 import { printed, stateOf } from './client-app.ts'
@@ -121,39 +120,36 @@ describe('a migration from a polling loop to the client', {
     ['one basename', 'shop', 'shop'],
     ['a basename for each build', 'shop-1', 'shop-2'],
   ] as const) {
-    itInFullRunOr(oldName === newName)(
-      `disconnects no running node if a firewall admits each new node late, with ${title}`,
-      async (t) => {
-        const { cluster, start, untilListIsComplete } = await setUp(t)
-        const first = await start(oldBuild, { basename: oldName, host: 1 })
-        const second = await start(oldBuild, { basename: oldName, host: 2, peers: [first] })
-        const running = [first, second]
-        await untilMesh(running)
+    it(`disconnects no running node if a firewall admits each new node late, with ${title}`, async (t) => {
+      const { cluster, start, untilListIsComplete } = await setUp(t)
+      const first = await start(oldBuild, { basename: oldName, host: 1 })
+      const second = await start(oldBuild, { basename: oldName, host: 2, peers: [first] })
+      const running = [first, second]
+      await untilMesh(running)
 
-        for (const host of [3, 4]) {
-          for (let other = 1; other < host; other++) {
-            const { code } = await cluster.run(other, 'nft', admitLate(cluster.machine(host))).ended
-            assert.equal(code, 0)
-          }
-          running.push(await start(newBuild, { basename: newName, host, peers: running }))
-          await untilMesh(running)
-          await untilListIsComplete()
+      for (const host of [3, 4]) {
+        for (let other = 1; other < host; other++) {
+          const { code } = await cluster.run(other, 'nft', admitLate(cluster.machine(host))).ended
+          assert.equal(code, 0)
         }
-        assert.deepEqual(
-          running.flatMap((each) => printed(each, 'nodedown')),
-          [],
-        )
-
-        const replaced = running.splice(0, 2)
-        await Promise.all(replaced.map((each) => each.stop()))
+        running.push(await start(newBuild, { basename: newName, host, peers: running }))
         await untilMesh(running)
-        for (const each of running)
-          assert.deepEqual([...new Set(printed(each, 'nodedown'))].toSorted(), namesOf(replaced))
-      },
-    )
+        await untilListIsComplete()
+      }
+      assert.deepEqual(
+        running.flatMap((each) => printed(each, 'nodedown')),
+        [],
+      )
+
+      const replaced = running.splice(0, 2)
+      await Promise.all(replaced.map((each) => each.stop()))
+      await untilMesh(running)
+      for (const each of running)
+        assert.deepEqual([...new Set(printed(each, 'nodedown'))].toSorted(), namesOf(replaced))
+    })
   }
 
-  itInFullRun('still takes a visible command of the same release for a guest', async (t) => {
+  it('still takes a visible command of the same release for a guest', async (t) => {
     const { cluster, start, untilListIsComplete } = await setUp(t)
     const member = await start(newBuild, { basename: 'shop', host: 1 })
     await untilMesh([member])

@@ -6,7 +6,7 @@ import { suite, type TestContext, test } from 'node:test'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { missingNamespaces, withResolvConf } from '../../../support/namespaces.ts'
 import { missingPrograms } from '../../../support/programs.ts'
-import { itInFullRun } from '../../../support/suites.ts'
+import { itInFullRun, itInFullRunOr } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { startNamed } from '../../dns/named.ts'
 import type { Controller } from '../controller/controller-mesh.ts'
@@ -75,7 +75,7 @@ suite('A node boots alone', { skip, timeout: 900_000 }, () => {
   })
 
   for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
-    test(`if the controller gets ${signal} during the wait`, async (t) => {
+    itInFullRunOr(signal === 'SIGKILL')(`if the controller gets ${signal} during the wait`, async (t) => {
       const lab = await openBootLab(t)
       const controller = await controlWithoutDns(t, lab)
       const booting = lab.boot(1)
@@ -138,7 +138,7 @@ suite('A node boots alone', { skip, timeout: 900_000 }, () => {
     assert.equal((await controller.emits('boot_failed')).node, node.node)
   })
 
-  test('if the DNS of a controller that has just started stays silent', async (t) => {
+  itInFullRun('if the DNS of a controller that has just started stays silent', async (t) => {
     const lab = await openBootLab(t)
     const controller = await controlWithoutDns(t, lab)
     assert.deepEqual((await lab.boot(1, { waitsS: 5 })).atStart, ALONE)

@@ -172,14 +172,14 @@ describe('infra/cron/cron.sh', {
     await assert.rejects(first.run(), { stdout: /^source http failed http_500$/m })
   })
 
-  test('fails with advice if its node is alone and outside hosts', async (t) => {
+  itInFullRun('fails with advice if its node is alone and outside hosts', async (t) => {
     const { url, close } = await serveSource(0, { registry: { store: 'memory', ttl: '3m' } }, {}, ['10.0.0.0/8'])
     t.after(close)
     const [node] = await startNodes(t, url, {}, NODES.slice(0, 1))
     await assert.rejects(node.run(), { stdout: /^a@127\.0\.0\.1 is outside .* your subnet's range under hosts\D*$/ })
   })
 
-  test('advises the naming script if its node is named after its container', async (t) => {
+  itInFullRun('advises the naming script if its node is named after its container', async (t) => {
     const { url } = await serveLoopback(t, (_request, response) => void response.end('outside\ncontainer\npeers\n'))
     const [node] = await startNodes(t, url, { REGISTER: 'no' }, NODES.slice(0, 1))
     await assert.rejects(node.run(), { stdout: /^a@127\.0\.0\.1 is outside .* naming script/ })

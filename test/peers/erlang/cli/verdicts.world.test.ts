@@ -40,6 +40,7 @@ const ROWS = [
 // These vary the fault of another row, or of the tests below.
 const ONLY_IN_FULL_RUN = new Set([
   'closed distribution port',
+  'closed epmd',
   'stopped',
   'frozen',
   'all dead',

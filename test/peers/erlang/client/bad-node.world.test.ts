@@ -6,7 +6,6 @@ import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { addLatency } from '../../../support/latency.ts'
 import { joinReleases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
-import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import {
@@ -67,7 +66,7 @@ for (const otp of joinReleases) {
       'over TLS': withTls,
     }
     for (const [title, optionsOf] of Object.entries(networks)) {
-      itInFullRun(`stays out ${title}`, async (t) => {
+      it(`stays out ${title}`, async (t) => {
         const lab = await openLab(t, otp, await optionsOf(t))
         const members = await lab.cluster([1, 2])
         const heal = lab.split([3], [1])
@@ -78,22 +77,18 @@ for (const otp of joinReleases) {
       })
     }
 
-    itInFullRun(
-      'stays out at 200 ms of latency each way',
-      { skip: missingPrograms('vde_switch', 'wirefilter') },
-      async (t) => {
-        const lab = await openLab(t, otp)
-        await addLatency(t, lab.network, lab.host(4), 200)
-        const members = await lab.cluster([1, 2, 3])
-        const heal = lab.split([4], [3])
-        const bad = await lab.boot(4)
-        await lab.start(bad, NO_WAIT)
-        await untilNamed(lab, [bad], [3, 4])
-        await repair(heal, [...members, bad])
-      },
-    )
+    it('stays out at 200 ms of latency each way', { skip: missingPrograms('vde_switch', 'wirefilter') }, async (t) => {
+      const lab = await openLab(t, otp)
+      await addLatency(t, lab.network, lab.host(4), 200)
+      const members = await lab.cluster([1, 2, 3])
+      const heal = lab.split([4], [3])
+      const bad = await lab.boot(4)
+      await lab.start(bad, NO_WAIT)
+      await untilNamed(lab, [bad], [3, 4])
+      await repair(heal, [...members, bad])
+    })
 
-    itInFullRun('stays out if it has no client', async (t) => {
+    it('stays out if it has no client', async (t) => {
       const lab = await openLab(t, otp, { listed: [1, 2, 3] })
       const heal = lab.split([3], [1])
       const members = await lab.cluster([1, 2])
@@ -102,7 +97,7 @@ for (const otp of joinReleases) {
       await repair(heal, [...members, bare])
     })
 
-    itInFullRun('stays out if the port opens but the handshake does not arrive, as behind a proxy', async (t) => {
+    it('stays out if the port opens but the handshake does not arrive, as behind a proxy', async (t) => {
       const lab = await openLab(t, otp, { flags: ['-erl_epmd_port', '4370'] })
       const members = await lab.cluster([1, 2])
       const heal = filterPackets(lab.host(3), `ip saddr ${lab.host(1).address} tcp flags & psh == psh drop`)

@@ -107,8 +107,8 @@ async function runStory(t: TestContext, host: string, kind: string): Promise<voi
 }
 
 describe('a crash is red until its replacement, and a deploy or a scale-down never is', labSuite(OTP), () => {
-  // The usual run has each kind once. The guarantees have the health on Lambda.
-  const USUAL = ['serve with Erlang nodes', 'workerd with JavaScript services']
+  // The guarantees have Erlang nodes on each host.
+  const USUAL = ['workerd with JavaScript services']
   for (const host of Object.keys(HOSTS)) {
     const skip =
       missingPrograms('curl') || (host.includes('Lambda') && (missingLambda() || missingPrograms('moto_server')))

@@ -4,11 +4,10 @@ import { once } from 'node:events'
 import { appendFile, cp, readFile, writeFile } from 'node:fs/promises'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
-import { type TestContext } from 'node:test'
+import { test, type TestContext } from 'node:test'
 import { makeCertificates } from '../../../support/certificates.ts'
 import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { joinReleases, missingReleases } from '../../../support/otp.ts'
-import { itInFullRunOr } from '../../../support/suites.ts'
 import { compile } from '../client/erlang-client.ts'
 import type { Peer } from '../erlang.ts'
 import { openControlledMesh, seen } from './controller-mesh.ts'
@@ -59,52 +58,48 @@ async function certificatesIn(t: TestContext) {
 
 for (const otp of joinReleases) {
   for (const carrier of ['TCP', 'TLS']) {
-    itInFullRunOr(carrier === 'TCP')(
-      `no member loses a connection to a newcomer that cannot reach one of them, over ${carrier} on OTP ${otp}`,
-      {
-        skip: missingReleases([otp], 'epmd', 'openssl'),
-        timeout: 300_000,
-      },
-      async (t) => {
-        const mesh = await openControlledMesh({ otp })
-        t.after(() => mesh.end())
-        const directory = await temporaryDirectory({ 'detour.erl': DETOUR })
-        t.after(() => directory.remove())
-        await compile(otp, directory.path, join(directory.path, 'detour.erl'))
-        const secure = carrier === 'TLS' ? await certificatesIn(t) : undefined
-        const start = (name: string, flags = secure?.usual ?? []) =>
-          mesh.start(`${name}@${HOST}`, { otp, flags: [...flags, '-pa', directory.path, '-epmd_module', 'detour'] })
-        const members = await Promise.all([start('a', secure?.member), start('b'), start('c'), start('d')])
-        const [member, ...others] = members
-        await mesh.list(members.map(({ node }) => node))
-        const controller = await mesh.control({ name: CONTROLLER, beam: { tls: secure?.tls } })
-        await mesh.untilFullMesh(members)
-        await seen(members)
+    test(`no member loses a connection to a newcomer that cannot reach one of them, over ${carrier} on OTP ${otp}`, {
+      skip: missingReleases([otp], 'epmd', 'openssl'),
+      timeout: 300_000,
+    }, async (t) => {
+      const mesh = await openControlledMesh({ otp })
+      t.after(() => mesh.end())
+      const directory = await temporaryDirectory({ 'detour.erl': DETOUR })
+      t.after(() => directory.remove())
+      await compile(otp, directory.path, join(directory.path, 'detour.erl'))
+      const secure = carrier === 'TLS' ? await certificatesIn(t) : undefined
+      const start = (name: string, flags = secure?.usual ?? []) =>
+        mesh.start(`${name}@${HOST}`, { otp, flags: [...flags, '-pa', directory.path, '-epmd_module', 'detour'] })
+      const members = await Promise.all([start('a', secure?.member), start('b'), start('c'), start('d')])
+      const [member, ...others] = members
+      await mesh.list(members.map(({ node }) => node))
+      const controller = await mesh.control({ name: CONTROLLER, beam: { tls: secure?.tls } })
+      await mesh.untilFullMesh(members)
+      await seen(members)
 
-        const causes = new Map<Peer, RegExp>()
-        for (const [name, serve] of Object.entries(PROXIES)) {
-          const peer = await start(name)
-          await intercept(t, [peer, member], serve)
-          causes.set(peer, secure === undefined ? /does not respond to the handshake/ : /TLS from/)
-        }
-        const [stranger, picky] = await Promise.all([start('stranger'), start('picky', secure?.wary)])
-        await stranger.evaluate(`erlang:set_cookie('${member.node}', another)`)
-        // Over TLS, an allow list admits every node on the host of an allowed one.
-        if (secure === undefined)
-          await picky.evaluate(`net_kernel:allow(['${CONTROLLER}', ${others.map(({ node }) => `'${node}'`).join()}])`)
-        causes.set(stranger, /different cookies/).set(picky, secure === undefined ? /net_kernel:allow/ : /TLS from/)
+      const causes = new Map<Peer, RegExp>()
+      for (const [name, serve] of Object.entries(PROXIES)) {
+        const peer = await start(name)
+        await intercept(t, [peer, member], serve)
+        causes.set(peer, secure === undefined ? /does not respond to the handshake/ : /TLS from/)
+      }
+      const [stranger, picky] = await Promise.all([start('stranger'), start('picky', secure?.wary)])
+      await stranger.evaluate(`erlang:set_cookie('${member.node}', another)`)
+      // Over TLS, an allow list admits every node on the host of an allowed one.
+      if (secure === undefined)
+        await picky.evaluate(`net_kernel:allow(['${CONTROLLER}', ${others.map(({ node }) => `'${node}'`).join()}])`)
+      causes.set(stranger, /different cookies/).set(picky, secure === undefined ? /net_kernel:allow/ : /TLS from/)
 
-        await mesh.list([...members, ...causes.keys()].map(({ node }) => node))
-        for (const [peer, cause] of causes) {
-          const { msg = '' } = await controller.emits(
-            'dial_failed',
-            ({ node, code }) => node === peer.node && code === 'pair_apart',
-          )
-          assert.match(msg, cause)
-          assert.equal(await peer.evaluate('nodes()'), '[]')
-        }
-        assert.deepEqual(await seen(members), Array(4).fill('{0,0,0}'))
-      },
-    )
+      await mesh.list([...members, ...causes.keys()].map(({ node }) => node))
+      for (const [peer, cause] of causes) {
+        const { msg = '' } = await controller.emits(
+          'dial_failed',
+          ({ node, code }) => node === peer.node && code === 'pair_apart',
+        )
+        assert.match(msg, cause)
+        assert.equal(await peer.evaluate('nodes()'), '[]')
+      }
+      assert.deepEqual(await seen(members), Array(4).fill('{0,0,0}'))
+    })
   }
 }

@@ -7,6 +7,7 @@ import { type Controller, type ControlledMesh, COOKIE, openControlledMesh, seen 
 import type { Peer } from '../erlang.ts'
 import { defaultRelease } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 
 // One mesh lives through all tests of a suite, in their order.
@@ -133,7 +134,7 @@ suite('A rolling deploy under two controllers', { skip: missingPrograms('erl', '
   })
   after(() => mesh.end())
 
-  test('of four nodes connects each pair once, and loses no message', async () => {
+  itInFullRun('of four nodes connects each pair once, and loses no message', async () => {
     const old = await Promise.all([2, 3, 4, 5].map((last) => mesh.start(`n${last}@127.0.0.${last}`)))
     const nodes = [...old]
     const list = () => mesh.list(nodes.map(({ node }) => node))

@@ -6,7 +6,6 @@ import type { Peer } from '../erlang.ts'
 import { createNetwork, type Host, missingNamespaces, type Network } from '../../../support/namespaces.ts'
 import { defaultRelease } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
-import { itInFullRun } from '../../../support/suites.ts'
 
 // The nodes run without epmd, each on a host of its own. A lost connection ends after 4 to 5 s.
 const PORT = 9_100
@@ -58,7 +57,7 @@ suite('A controller in a network that breaks', {
     assert.deepEqual(await seen(nodes), Array(5).fill('{0,0,0}'))
   })
 
-  itInFullRun('lets in a node that nobody can dial, because it can dial the others', async () => {
+  test('lets in a node that nobody can dial, because it can dial the others', async () => {
     const { enter } = hostAt(4)
     const nft = (...args: string[]) => execFileSync(enter[0] ?? '', [...enter.slice(1), 'nft', ...args])
     nft('add table ip one; add chain ip one in { type filter hook input priority 0; }')

@@ -11,7 +11,6 @@ import { CLI } from '../../../support/cli-process.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { type Named, startNamed } from '../../dns/named.ts'
 import { missingPrograms } from '../../../support/programs.ts'
-import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 
 // Real nodes, a real DNS server, and real agents in their own processes. All nodes have the basename `app`, like nodes that are found by
@@ -158,7 +157,7 @@ agent: { listen: "${listen}" }
     await meshOf(11, 12, 13, 14)
   })
 
-  itInFullRun('an empty zone removes no node, even after grace and confirm', async () => {
+  test('an empty zone removes no node, even after grace and confirm', async () => {
     const lost = await lossesOf(11, 12, 13, 14)
     await named.update('update delete app.mesh.test. A')
     await observe('doubted', 28_000)

@@ -15,7 +15,6 @@ import { parseDuration } from '../../../../core/schema/duration.ts'
 import { type Epmd, type Peer, startEpmd, startErl } from '../erlang.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
-import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 
 // How long the test watches the mesh. SOAK=10m finds more than the default.
@@ -158,7 +157,7 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
     )
   })
 
-  itInFullRun('is stable without a dial and without a lost connection', async (t) => {
+  test('is stable without a dial and without a lost connection', async (t) => {
     await untilIdle()
     dials.length = events.length = 0
     await setTimeout(SOAK_MS)
@@ -190,7 +189,7 @@ describe(`a mesh of four Erlang nodes with sidecars, on OTP ${installed.join(', 
     await until('the whole mesh', () => isMesh(all), { hint: story })
   })
 
-  itInFullRun('stays whole while each Erlang node is replaced by one on the newest OTP', async () => {
+  test('stays whole while each Erlang node is replaced by one on the newest OTP', async () => {
     for (const node of erlang) {
       await untilIdle()
       dials.length = events.length = 0

@@ -53,8 +53,8 @@ describe('ordinary mistakes', labSuite(defaultRelease), () => {
   for (const [row, mistake] of MISTAKES.entries()) {
     for (const [column, setup] of (['client', 'sidecars', 'controller'] as const).entries()) {
       if (setup === 'controller' && mistake.notForController) continue
-      // In the usual run, the setups take turns.
-      if (!isFull && column !== row % (mistake.notForController ? 2 : 3)) continue
+      // The usual run has every second mistake, and the setups take turns.
+      if (!isFull && (row % 2 === 1 || column !== row % (mistake.notForController ? 2 : 3))) continue
       const usual = isFull ? [4, 6] : [(Math.floor(row / 2) + column) % 2 === 0 ? 4 : 6]
       for (const family of mistake.family ? [mistake.family] : usual) {
         it(`${mistake.title}: ${setup}, IPv${family}`, (t) => makeAndRepair(t, mistake, setup, family as 4 | 6))

@@ -14,6 +14,7 @@ import { type Epmd, type Peer, type PeerOptions, startElixir, startEpmd, startEr
 import { freePort } from '../../../support/free-ports.ts'
 import { missingReleases, releases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { itInFullRunOr } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 
 const cookie = 'secret'
@@ -172,27 +173,30 @@ suite('A sidecar', { skip: missingPrograms('erl'), timeout: 600_000 }, () => {
   })
 
   for (const size of [3, 4]) {
-    test(`removes one node from a mesh of ${size}, ten times of ten, and the others stay connected`, async (t) => {
-      const peers = await start(t, size)
-      const [a, b, ...others] = peers as [Peer, Peer, ...Peer[]]
-      let now = Date.now()
-      const distribution = sidecar(t, a, {}, { now: () => now })
-      await mesh(peers)
-      // This also counts connections that are lost only for a moment.
-      const watch = `Test = self(), spawn(fun() -> register(drops, self()), net_kernel:monitor_nodes(true), Test ! ok, W = fun W(N) -> receive {nodedown, _} -> W(N + 1); {get, P} -> P ! {drops, N}, W(N); _ -> W(N) end end, W(0) end), receive ok -> ok end`
-      for (const peer of [a, ...others]) await peer.evaluate(watch)
-      for (let round = 1; round <= 10; round++) {
-        await distribution.disconnect(b.node, absent)
-        await Promise.all([linked(b, []), untilFullMesh([a, ...others])])
-        now += 61_000
-        await distribution.connect(b.node, { signal })
-        await settled(peers)
-        // The count is the number of times that it disconnected b, so no other connection was lost.
-        for (const peer of [a, ...others]) {
-          assert.equal(await peer.evaluate('drops ! {get, self()}, receive {drops, N} -> N end'), String(round))
+    itInFullRunOr(size === 3)(
+      `removes one node from a mesh of ${size}, ten times of ten, and the others stay connected`,
+      async (t) => {
+        const peers = await start(t, size)
+        const [a, b, ...others] = peers as [Peer, Peer, ...Peer[]]
+        let now = Date.now()
+        const distribution = sidecar(t, a, {}, { now: () => now })
+        await mesh(peers)
+        // This also counts connections that are lost only for a moment.
+        const watch = `Test = self(), spawn(fun() -> register(drops, self()), net_kernel:monitor_nodes(true), Test ! ok, W = fun W(N) -> receive {nodedown, _} -> W(N + 1); {get, P} -> P ! {drops, N}, W(N); _ -> W(N) end end, W(0) end), receive ok -> ok end`
+        for (const peer of [a, ...others]) await peer.evaluate(watch)
+        for (let round = 1; round <= 10; round++) {
+          await distribution.disconnect(b.node, absent)
+          await Promise.all([linked(b, []), untilFullMesh([a, ...others])])
+          now += 61_000
+          await distribution.connect(b.node, { signal })
+          await settled(peers)
+          // The count is the number of times that it disconnected b, so no other connection was lost.
+          for (const peer of [a, ...others]) {
+            assert.equal(await peer.evaluate('drops ! {get, self()}, receive {drops, N} -> N end'), String(round))
+          }
         }
-      }
-    })
+      },
+    )
   }
 
   test('does not remove a node that has an agent, even if it is listed as leaving', async (t) => {
