@@ -1,5 +1,5 @@
 // Real WebSockets to `rollcall serve` and workerd. The services' clock moves only when a test moves it, so a change
-// that they see in between was pushed. test/clients/typescript/live.test.ts has the faults that take minutes.
+// that they see in between was pushed. test/clients/typescript/live.slow.test.ts has the faults that take minutes.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'

@@ -87,13 +87,13 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       text: '20,000 per topology and instance',
       name: 'MAX_SOCKETS',
       file: 'functions/live/sockets.ts',
-      test: 'test/functions/live/sockets.test.ts',
+      test: 'test/functions/live/sockets.slow.test.ts',
     },
     {
       text: '64 KiB per message',
       name: 'MAX_MESSAGE_BYTES',
       file: 'functions/live/sockets.ts',
-      test: 'test/functions/live/sockets.test.ts',
+      test: 'test/functions/live/sockets.slow.test.ts',
     },
     {
       text: '8 MiB unsent, on Node.js',
@@ -145,8 +145,8 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       file: 'sources/http.ts',
       test: 'test/agent/plugins/bounds.slow.test.ts',
     },
-    { text: '100 pages', name: 'MAX_PAGES', file: 'sources/http.ts', test: 'test/sources/http.test.ts' },
-    { text: '50,000 entries', name: 'MAX_ENTRIES', file: 'sources/http.ts', test: 'test/sources/http.test.ts' },
+    { text: '100 pages', name: 'MAX_PAGES', file: 'sources/http.ts', test: 'test/sources/http.slow.test.ts' },
+    { text: '50,000 entries', name: 'MAX_ENTRIES', file: 'sources/http.ts', test: 'test/sources/http.slow.test.ts' },
   ],
   DNS: [
     {
@@ -205,19 +205,19 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       text: '8 MiB from a discovery function',
       name: 'MAX_BYTES',
       file: 'clients/typescript/caller.ts',
-      test: 'test/agent/plugins/function/function.test.ts',
+      test: 'test/agent/plugins/function/function.slow.test.ts',
     },
     {
       text: '32 MiB from Consul',
       name: 'MAX_BYTES',
       file: 'agent/plugins/consul/source.ts',
-      test: 'test/agent/plugins/consul.test.ts',
+      test: 'test/agent/plugins/consul.slow.test.ts',
     },
     {
       text: '32 MiB from Rancher',
       name: 'MAX_BYTES',
       file: 'agent/plugins/rancher/plugin.ts',
-      test: 'test/agent/plugins/rancher.test.ts',
+      test: 'test/agent/plugins/rancher.slow.test.ts',
     },
     {
       text: "8 MiB for a plugin's request, by default",

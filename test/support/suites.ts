@@ -4,8 +4,8 @@ import { describe, it, type SuiteFn, type TestFn, type TestOptions } from 'node:
 /** These files share the processes of test/units/. */
 export const UNIT_TESTS = 'test/{core,runtime,sources,clients,functions,agent,cli}/**/!(*.slow|*.world).test.ts'
 
-/** The other files of `npm test`, which have a process each: the end-to-end test, and unit tests with many sockets. */
-export const OWN_PROCESS: readonly string[] = ['test/{beam,demo}/!(*.slow|*.world).test.ts']
+/** The other files of `npm test`, which have a process each: the end-to-end test and its neighbours. */
+export const OWN_PROCESS: readonly string[] = ['test/demo/!(*.slow|*.world).test.ts']
 
 /** Whether this is the full run: `.ci/run --full`, `npm run test:world -- --full`, or `FULL=1` for a single file. */
 export const isFull = process.env.FULL === '1'
@@ -102,8 +102,8 @@ export const BACKGROUND: readonly string[] = [
 
 /** Long files start first in their queue, so that a run does not end with one of them alone. */
 export const START_FIRST: readonly string[] = [
+  'test/demo/end-to-end.test.ts',
   'test/units/*.test.ts',
-  'test/{demo/end-to-end,beam/member}.test.ts',
   'test/clients/erlang/eunit.slow.test.ts',
   'test/lab/sim/{failures,many}.world.test.ts',
   'test/package/{client-deploy,guides,javascript,live-deploys}.world.test.ts',

@@ -1,12 +1,12 @@
 // Most unit test files take less time than starting a process, so they share the processes of this directory.
-// Four groups of similar duration keep two cores busy while a test waits.
+// Each process loads and optimizes the code anew, so there are only two groups, of similar duration.
 import { globSync } from 'node:fs'
 import { join, sep } from 'node:path'
 import { after, before, describe } from 'node:test'
 import { UNIT_TESTS } from '../support/suites.ts'
 import { recordTime, startTiming } from '../support/times.ts'
 
-type Group = 'agent' | 'plugins' | 'core-cli' | 'others'
+type Group = 'agent-side' | 'function-side'
 
 /** Registers each unit test file of a group as a suite of this process. */
 export function loadUnitTests(group: Group): void {
@@ -24,7 +24,6 @@ async function load(file: string): Promise<void> {
 }
 
 function groupOf(file: string): Group {
-  const [, directory, subdirectory] = file.split(sep)
-  if (directory === 'agent') return subdirectory === 'plugins' ? 'plugins' : 'agent'
-  return directory === 'core' || directory === 'cli' ? 'core-cli' : 'others'
+  const [, directory] = file.split(sep)
+  return ['core', 'agent', 'cli'].includes(directory) ? 'agent-side' : 'function-side'
 }

@@ -1,3 +1,3 @@
 import { loadUnitTests } from './load.ts'
 
-loadUnitTests('others')
+loadUnitTests('function-side')

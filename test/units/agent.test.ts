@@ -1,3 +1,0 @@
-import { loadUnitTests } from './load.ts'
-
-loadUnitTests('agent')
