@@ -51,7 +51,9 @@ function unrefTimer(timer: number | { unref?(): unknown }): void {
 
 /** Lets all other work that is ready run first. */
 export function yieldToLoop(): Promise<void> {
+  // Supabase's runtime has no `setImmediate`.
+  const schedule = globalThis.setImmediate ?? setTimeout
   return new Promise((resolve) => {
-    setImmediate(resolve)
+    schedule(resolve)
   })
 }
