@@ -10,7 +10,6 @@ import { startMoto } from '../peers/aws/moto.ts'
 import { startNamed } from '../peers/dns/named.ts'
 import { linesBelow } from '../support/printed-steps.ts'
 import { missingPrograms } from '../support/programs.ts'
-import { itInFullRun } from '../support/suites.ts'
 import { startFunctionUrl, synth } from './function-hosts.ts'
 import { installPackage, installProject, run } from './installed.ts'
 
@@ -78,7 +77,7 @@ describe('a caller gets its peers from the project of init lambda', {
     assert.deepEqual([peers, error, health.status], [healthy, undefined, 'connected'])
   })
 
-  itInFullRun('with the addresses and ports of SRV records', async (t) => {
+  it('with the addresses and ports of SRV records', async (t) => {
     const services = ['8001 a', '8002 a', '8001 b'].map((target) => `_http._tcp.orders SRV 0 0 ${target}`)
     const named = await startNamed({ zones: { test: [...services, 'a A 10.0.0.5', 'b AAAA fd00::6'] } })
     t.after(() => named.stop())

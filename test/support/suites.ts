@@ -46,16 +46,24 @@ export const FULL_ONLY: readonly string[] = [
   // Mutation tests of the input limits.
   'test/lab/mutants/bounds.world.test.ts',
   // Long stories with deployed projects or Elixir releases. Each of their steps has a shorter test in the usual run.
-  'test/package/{client-deploy,first-deploy,javascript,platform-guides,project-story,services-example}.world.test.ts',
+  'test/package/{client-deploy,first-deploy,javascript,listed-services,old-projects}.world.test.ts',
+  'test/package/{platform-guides,project-story,services-example}.world.test.ts',
   'test/peers/elixir/{builds,environments,migration,node-address,release,rolling-deploy}.world.test.ts',
   'test/peers/kubernetes/two-apps.world.test.ts',
   // Further cases of what a scenario of the guarantees has.
   'test/peers/erlang/client/bad-node.world.test.ts',
   'test/peers/erlang/controller/{broken-pairs,network,partitions,resume}.world.test.ts',
   'test/peers/erlang/mesh/{mesh,mixed-mesh,rollout-losses}.world.test.ts',
-  // Searches of the removal rules. The usual run has their stories and properties.
-  'test/lab/{exhaustive,sim/prices}.world.test.ts',
+  // Rare situations of a controller. The usual run has its joins, removals, failover and recovery.
+  'test/peers/erlang/boot/{cut-off,doctor}.world.test.ts',
+  'test/peers/erlang/controller/{applications,balancer,sharing}.world.test.ts',
+  // Searches of the removal rules. The usual run has their stories and properties, and each source's contract.
+  'test/lab/{exhaustive,sim/controller,sim/limits,sim/prices,sim/sim}.world.test.ts',
+  'test/{agent/plugins/peers-faults,core/plan/caches}.world.test.ts',
+  // The page's layout on each screen. The usual run has its content and accessibility in Chromium.
+  'test/page/at-a-glance.world.test.ts',
   // Minutes of faults or load. Shorter tests in the usual run use the same programs.
+  'test/functions/registry/registry-full.world.test.ts',
   'test/infra/dead-cluster.world.test.ts',
   'test/peers/erlang/mesh/chaos.world.test.ts',
   'test/peers/erlang/mesh/degree.world.test.ts',

@@ -16,7 +16,6 @@ import { BAD_BODIES, flooding, serveLoopback } from '../../support/loopback.ts'
 import { createFakeLog, createFakeMesh } from '../../support/fakes.ts'
 import { createManualClock } from '../../support/manual-clock.ts'
 import { joinGroup } from '../../support/multicast-group.ts'
-import { itInFullRun, itInFullRunOr } from '../../support/suites.ts'
 
 // The results of libcluster, gen_cluster and dns_cluster for the same responses were measured, or read in their code.
 
@@ -319,9 +318,8 @@ const faults: [service: string, opens: Opens, fault: string, reply: Reply, elsew
 ]
 
 describe('a fault of a source removes no node while it lasts, and is reported', () => {
-  for (const [row, [service, opens, fault, reply, elsewhere, expected]] of faults.entries()) {
-    // The rows of a service stand together, so the usual run has some of each.
-    itInFullRunOr(row % 2 === 0)(`${service}: ${fault} (${elsewhere})`, { timeout: 600_000 }, async (t) => {
+  for (const [service, opens, fault, reply, elsewhere, expected] of faults) {
+    it(`${service}: ${fault} (${elsewhere})`, { timeout: 600_000 }, async (t) => {
       const { service: asked, pass, report, assertWhole, lines } = await setUp(t, opens)
       await asked.say(reply)
       // Much longer than the grace (1 min) and `confirm` (5 min).
@@ -389,7 +387,7 @@ describe('whatever arrives from outside, the agent does not throw and removes no
     })
 
     if (name === 'exec') continue
-    itInFullRun(`${name}, a response of 100 MB and more`, { timeout: 600_000 }, async (t) => {
+    it(`${name}, a response of 100 MB and more`, { timeout: 600_000 }, async (t) => {
       const { service, pass, report, assertWhole } = await setUp(t, opens)
       await service.say({ handle: flooding('[') })
       await pass(60_000)

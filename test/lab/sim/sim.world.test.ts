@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { describe, test } from 'node:test'
 import { promisify } from 'node:util'
+import { isFull } from '../../support/suites.ts'
 import { randomScenario } from './random-scenario.ts'
 import { invariants } from './invariants/all.ts'
 import { believedCuts } from './invariants/believed-cuts.ts'
@@ -10,13 +11,12 @@ import { run } from './run.ts'
 import { shrink } from './shrink.ts'
 import { scenarioOf } from './size.ts'
 import { HOUR, MINUTE, nodes, SECOND, type Step } from './step.ts'
-import { isFull, itInFullRun } from '../../support/suites.ts'
 
 const SMALL = { nodes: 5, hours: 1 }
 const SEEDS = isFull ? 2 : 1
 
 describe('the simulator', () => {
-  itInFullRun('gives the same hash for a seed each time, also in another process', async () => {
+  test('gives the same hash for a seed each time, also in another process', async () => {
     const scenario = scenarioOf(7, { ...SMALL, intervalMs: 30 * SECOND, isControlled: false })
     const [first, again] = [await run(scenario, { seed: 7 }), await run(scenario, { seed: 7 })]
     assert.equal(again.hash, first.hash)

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { suite, type TestContext, test } from 'node:test'
 import { missingNamespaces } from '../../../support/namespaces.ts'
 import { missingPrograms } from '../../../support/programs.ts'
-import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import type { ControllerOptions } from '../controller/controller-mesh.ts'
 import { COUNT_NODEDOWN, NODEDOWNS, type Peer } from '../erlang.ts'
@@ -84,47 +83,41 @@ suite('A controller', { skip, timeout: 900_000 }, () => {
     assert.deepEqual([first.atStart, (await lab.boot(4)).atStart], [joined([]), joined([first])])
   })
 
-  itInFullRun(
-    'shows a host without power in its log, status and metrics while its peers are still connected to it',
-    async (t) => {
-      const { lab, controller, members, names } = await startCluster(t, 2, NO_TICKS)
-      lab.host(2).plug(false)
-      assert.equal((await controller.emits('node_silent')).node, names[1])
-      assert.equal(await members[0].evaluate('nodes()'), `['${names[1]}']`)
-      const { code, stdout } = await controller.run('status')
-      assert.notEqual(code, 0)
-      assert.match(stdout, /silent +app@10\.77\.0\.3 +no response for/)
-      assert.match(await lab.get('/metrics'), /^rollcall_peers\{state="silent"\} 1$/m)
+  test('shows a host without power in its log, status and metrics while its peers are still connected to it', async (t) => {
+    const { lab, controller, members, names } = await startCluster(t, 2, NO_TICKS)
+    lab.host(2).plug(false)
+    assert.equal((await controller.emits('node_silent')).node, names[1])
+    assert.equal(await members[0].evaluate('nodes()'), `['${names[1]}']`)
+    const { code, stdout } = await controller.run('status')
+    assert.notEqual(code, 0)
+    assert.match(stdout, /silent +app@10\.77\.0\.3 +no response for/)
+    assert.match(await lab.get('/metrics'), /^rollcall_peers\{state="silent"\} 1$/m)
 
-      lab.host(2).plug(true)
-      assert.equal((await controller.emits('node_responding')).node, names[1])
-    },
-  )
+    lab.host(2).plug(true)
+    assert.equal((await controller.emits('node_responding')).node, names[1])
+  })
 
-  itInFullRun(
-    'reports the sides of a partition when it heals, and none for a cold start, a deploy or a scale-up',
-    async (t) => {
-      const { lab, controller, members, names, split } = await startCluster(t, 4, FAST_TICKS)
-      for (const number of [3, 4]) {
-        await members[number - 1].kill()
-        members[number - 1] = await lab.boot(number, FAST_TICKS)
-      }
-      members.push(await lab.boot(5, FAST_TICKS))
-      names.push(members[4].node)
-      await lab.list(names)
-      await controller.emits('nodeup', ({ node }) => node === names[4])
-      await Promise.all(members.map((member) => untilPeers(member, 4)))
-      assert.deepEqual(controller.events('partition_healed'), [])
+  test('reports the sides of a partition when it heals, and none for a cold start, a deploy or a scale-up', async (t) => {
+    const { lab, controller, members, names, split } = await startCluster(t, 4, FAST_TICKS)
+    for (const number of [3, 4]) {
+      await members[number - 1].kill()
+      members[number - 1] = await lab.boot(number, FAST_TICKS)
+    }
+    members.push(await lab.boot(5, FAST_TICKS))
+    names.push(members[4].node)
+    await lab.list(names)
+    await controller.emits('nodeup', ({ node }) => node === names[4])
+    await Promise.all(members.map((member) => untilPeers(member, 4)))
+    assert.deepEqual(controller.events('partition_healed'), [])
 
-      const heal = split([1, 2, 3], [4, 5])
-      await controller.emits('dial_failed', ({ code }) => code === 'pair_apart')
-      await Promise.all(members.map((member, index) => untilPeers(member, index < 3 ? 2 : 1)))
-      const earlier = controller.events('partition_healed').length
-      heal()
-      const { sides, durationMs } = await controller.emits('partition_healed', earlier + 1)
-      assert.deepEqual(sides, [names.slice(0, 3), names.slice(3)])
-      assert.ok(durationMs > 0)
-      assert.match(await lab.get('/metrics'), /^rollcall_events_total\{type="partition_healed"\} [1-9]/m)
-    },
-  )
+    const heal = split([1, 2, 3], [4, 5])
+    await controller.emits('dial_failed', ({ code }) => code === 'pair_apart')
+    await Promise.all(members.map((member, index) => untilPeers(member, index < 3 ? 2 : 1)))
+    const earlier = controller.events('partition_healed').length
+    heal()
+    const { sides, durationMs } = await controller.emits('partition_healed', earlier + 1)
+    assert.deepEqual(sides, [names.slice(0, 3), names.slice(3)])
+    assert.ok(durationMs > 0)
+    assert.match(await lab.get('/metrics'), /^rollcall_events_total\{type="partition_healed"\} [1-9]/m)
+  })
 })

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 import { missingNamespaces } from '../../../support/namespaces.ts'
 import { missingPrograms } from '../../../support/programs.ts'
-import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import type { Controller } from '../controller/controller-mesh.ts'
 import { openBootLab } from './boot-lab.ts'
@@ -82,7 +81,7 @@ suite('doctor, on the join at boot', { skip, timeout: 600_000 }, () => {
     ])
   })
 
-  itInFullRun('advises to extend the sync_nodes settings that a node has, and that advice works', async (t) => {
+  test('advises to extend the sync_nodes settings that a node has, and that advice works', async (t) => {
     const lab = await openBootLab(t)
     const controller = await lab.control()
     const member = await lab.boot(1)

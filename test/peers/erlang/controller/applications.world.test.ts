@@ -12,7 +12,6 @@ import { temporaryDirectory } from '../../../support/cli-process.ts'
 import { blocks, readDocument } from '../../../support/documents.ts'
 import { freePort } from '../../../support/free-ports.ts'
 import { joinReleases, missingReleases } from '../../../support/otp.ts'
-import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { compile } from '../client/erlang-client.ts'
 import type { Peer } from '../erlang.ts'
@@ -59,33 +58,30 @@ for (const otp of joinReleases) {
       assert.ok((await readFile(state, 'utf8')).includes(`"${OLD_NAME}"`))
     })
 
-    itInFullRun(
-      'nodes that accept only the name without the prefix work, and doctor and plan do not blame their cookie',
-      async (t) => {
-        const { mesh, peers } = await setUp(t)
-        const [allowing, ...others] = peers
-        await allowing.evaluate(
-          `net_kernel:allow([${[OLD_NAME, ...others.map(({ node }) => node)].map((name) => `'${name}'`).join()}])`,
+    test('nodes that accept only the name without the prefix work, and doctor and plan do not blame their cookie', async (t) => {
+      const { mesh, peers } = await setUp(t)
+      const [allowing, ...others] = peers
+      await allowing.evaluate(
+        `net_kernel:allow([${[OLD_NAME, ...others.map(({ node }) => node)].map((name) => `'${name}'`).join()}])`,
+      )
+      for (const { evaluate } of others) {
+        await evaluate(
+          `[erlang:set_cookie(Node, ${COOKIE}) || Node <- ['${OLD_NAME}', ${peers.map(({ node }) => `'${node}'`).join()}], Node =/= node()]`,
         )
-        for (const { evaluate } of others) {
-          await evaluate(
-            `[erlang:set_cookie(Node, ${COOKIE}) || Node <- ['${OLD_NAME}', ${peers.map(({ node }) => `'${node}'`).join()}], Node =/= node()]`,
-          )
-          await evaluate('erlang:set_cookie(node(), private)')
-        }
-        const doctor = await mesh.run(['doctor'], { name: null })
-        assert.equal(doctor.stdout.match(/accepts the cookie/g)?.length, 3, doctor.stdout)
-        const controller = await mesh.control({ name: null })
-        await mesh.untilFullMesh(peers)
-        assert.ok(
-          controller
-            .events()
-            .some(({ msg }) => msg?.includes(`refuses the name remsh-${OLD_NAME} and accepts ${OLD_NAME}`)),
-        )
-        await controller.end()
-        assert.match((await mesh.run(['plan'], { name: null })).stdout, /the nodes .*\b3 nodes/)
-      },
-    )
+        await evaluate('erlang:set_cookie(node(), private)')
+      }
+      const doctor = await mesh.run(['doctor'], { name: null })
+      assert.equal(doctor.stdout.match(/accepts the cookie/g)?.length, 3, doctor.stdout)
+      const controller = await mesh.control({ name: null })
+      await mesh.untilFullMesh(peers)
+      assert.ok(
+        controller
+          .events()
+          .some(({ msg }) => msg?.includes(`refuses the name remsh-${OLD_NAME} and accepts ${OLD_NAME}`)),
+      )
+      await controller.end()
+      assert.match((await mesh.run(['plan'], { name: null })).stdout, /the nodes .*\b3 nodes/)
+    })
 
     test('doctor warns if a name in the config would get into a hash ring', async (t) => {
       const { mesh, peers } = await setUp(t)
@@ -121,31 +117,28 @@ for (const otp of joinReleases) {
       assert.deepEqual(await seen(others), ['{0,1,0}', '{0,1,0}'])
     })
 
-    itInFullRun(
-      'status, doctor and the page name a removed node that came back, and a node with -hidden',
-      async (t) => {
-        const { mesh, peers, list } = await setUp(t, ['-hidden', 'false'])
-        const [a, b, removed] = peers
-        const hidden = await mesh.start('h@127.0.0.9', { otp, flags: ['-hidden'] })
-        await list([...peers, hidden])
-        const listen = `127.0.0.1:${await freePort()}`
-        const controller = await mesh.control({ agent: { listen } })
-        await controller.emits('nodeup', 4)
-        await list([a, b, hidden])
-        await controller.emits('member_absent')
-        await until('the node to be removed', async () => (await removed.evaluate('nodes(connected)')) === '[]')
-        await removed.evaluate(`net_kernel:connect_node('${a.node}')`)
-        const reports = [
-          (await controller.run('status')).stdout,
-          (await controller.run('doctor')).stdout,
-          await (await fetch(`http://${listen}/`)).text(),
-        ]
-        for (const report of reports) {
-          assert.match(report, new RegExp(`not listed[^.]*: ${removed.node}\\.`))
-          assert.match(report, new RegExp(`-hidden: ${hidden.node}\\.`))
-        }
-      },
-    )
+    test('status, doctor and the page name a removed node that came back, and a node with -hidden', async (t) => {
+      const { mesh, peers, list } = await setUp(t, ['-hidden', 'false'])
+      const [a, b, removed] = peers
+      const hidden = await mesh.start('h@127.0.0.9', { otp, flags: ['-hidden'] })
+      await list([...peers, hidden])
+      const listen = `127.0.0.1:${await freePort()}`
+      const controller = await mesh.control({ agent: { listen } })
+      await controller.emits('nodeup', 4)
+      await list([a, b, hidden])
+      await controller.emits('member_absent')
+      await until('the node to be removed', async () => (await removed.evaluate('nodes(connected)')) === '[]')
+      await removed.evaluate(`net_kernel:connect_node('${a.node}')`)
+      const reports = [
+        (await controller.run('status')).stdout,
+        (await controller.run('doctor')).stdout,
+        await (await fetch(`http://${listen}/`)).text(),
+      ]
+      for (const report of reports) {
+        assert.match(report, new RegExp(`not listed[^.]*: ${removed.node}\\.`))
+        assert.match(report, new RegExp(`-hidden: ${hidden.node}\\.`))
+      }
+    })
 
     test('/readyz/<node> asks the node, and the heartbeat starts no process in it', async (t) => {
       const { mesh, peers } = await setUp(t)

@@ -1,7 +1,6 @@
 // A source that lists one virtual address, which forwards to real nodes in turn, as a Kubernetes Service or a Docker Swarm service does.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import { EPMD_PORT } from '../boot/boot-lab.ts'
 import { LAB_TEST as options, openLab } from './names-lab.ts'
@@ -43,22 +42,18 @@ test('every report names the load balancer, and none says to name the nodes afte
   }
 })
 
-itInFullRun(
-  'a node with a hostname behind a load balancer stays a member, with a warning that lasts',
-  options,
-  async (t) => {
-    const lab = await openBalancedLab(t)
-    await Promise.all([1, 2].map((number) => lab.start(number, `app@box${number}.test`, PINNED)))
-    assert.match((await lab.run(['doctor'])).stdout, OBSERVED)
-    const controller = await lab.control()
-    assert.match((await controller.emits('node_ignored')).msg, OBSERVED)
-    await controller.emits('nodeup')
-    // A second node shows that the address was scanned again while the first was connected.
-    await Promise.all([1, 2].map((number) => lab.start(number, `other@box${number}.test`, { cookie: 'another' })))
-    await until('another scan', async () => /other/.test(await lab.get('/v1/status')))
-    assert.match((await controller.run('status')).stdout, /^ {2}dns .*\(app@box1\.test, app@box2\.test\)/m)
-  },
-)
+test('a node with a hostname behind a load balancer stays a member, with a warning that lasts', options, async (t) => {
+  const lab = await openBalancedLab(t)
+  await Promise.all([1, 2].map((number) => lab.start(number, `app@box${number}.test`, PINNED)))
+  assert.match((await lab.run(['doctor'])).stdout, OBSERVED)
+  const controller = await lab.control()
+  assert.match((await controller.emits('node_ignored')).msg, OBSERVED)
+  await controller.emits('nodeup')
+  // A second node shows that the address was scanned again while the first was connected.
+  await Promise.all([1, 2].map((number) => lab.start(number, `other@box${number}.test`, { cookie: 'another' })))
+  await until('another scan', async () => /other/.test(await lab.get('/v1/status')))
+  assert.match((await controller.run('status')).stdout, /^ {2}dns .*\(app@box1\.test, app@box2\.test\)/m)
+})
 
 test('a load balancer that forwards only epmd is recognised by the ports that it lists', options, async (t) => {
   const lab = await openBalancedLab(t, { match: `tcp dport ${EPMD_PORT}` })

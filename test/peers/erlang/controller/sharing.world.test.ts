@@ -11,7 +11,6 @@ import { hostOf } from '../../../../core/model/node-name.ts'
 import { defaultRelease } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
 import { createMemoryLog } from '../../../support/scripted.ts'
-import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import { startCollidingProxy } from './colliding-proxy.ts'
@@ -83,7 +82,7 @@ suite('Several controllers and rounds', { skip: missingPrograms('erl', 'epmd'), 
     assert.deepEqual(await seen(peers), Array(3).fill('{2,0,0}'))
   })
 
-  itInFullRun('a round that has only some of the groups gives them up while it waits for the others', async (t) => {
+  test('a round that has only some of the groups gives them up while it waits for the others', async (t) => {
     const { mesh, peers } = await setUp(t)
     const [held, free] = peers
     const otherRound = await dial(held.node, asController(mesh))
@@ -112,19 +111,16 @@ suite('Several controllers and rounds', { skip: missingPrograms('erl', 'epmd'), 
     ['app', 'ends'],
     ['web', 'refuses'],
   ]) {
-    itInFullRun(
-      `a round connects a node that ${outcome} its handshake because of another one with the same name`,
-      async (t) => {
-        const { mesh, peers, names } = await setUp(t)
-        const added = await mesh.start(`${basename}@127.0.0.5`)
-        const proxy = await startCollidingProxy(added, { ...asController(mesh), isRivalFirst: outcome === 'refuses' })
-        t.after(() => proxy.close())
-        await mesh.list([...names, { node: added.node, address: { host: '127.0.0.1', port: proxy.port } }])
-        const { code, stderr } = await mesh.run(['once'])
-        assert.deepEqual([code, /dial_failed/.test(stderr)], [0, false], stderr)
-        await mesh.untilFullMesh([...peers, added])
-      },
-    )
+    test(`a round connects a node that ${outcome} its handshake because of another one with the same name`, async (t) => {
+      const { mesh, peers, names } = await setUp(t)
+      const added = await mesh.start(`${basename}@127.0.0.5`)
+      const proxy = await startCollidingProxy(added, { ...asController(mesh), isRivalFirst: outcome === 'refuses' })
+      t.after(() => proxy.close())
+      await mesh.list([...names, { node: added.node, address: { host: '127.0.0.1', port: proxy.port } }])
+      const { code, stderr } = await mesh.run(['once'])
+      assert.deepEqual([code, /dial_failed/.test(stderr)], [0, false], stderr)
+      await mesh.untilFullMesh([...peers, added])
+    })
   }
 
   test('a round replaces a dead controller that has its name', async (t) => {
@@ -139,7 +135,7 @@ suite('Several controllers and rounds', { skip: missingPrograms('erl', 'epmd'), 
     assert.deepEqual([code, await peer.evaluate('persistent_term:get(rollcall_joined, false)')], [0, 'true'], stderr)
   })
 
-  itInFullRun('a node stays while the source of any controller lists it', async (t) => {
+  test('a node stays while the source of any controller lists it', async (t) => {
     const { mesh, peers, names } = await setUp(t)
     const [a, b, unlisted] = peers
     const owner = await mesh.control({ name: 'owner@127.0.0.1' })
