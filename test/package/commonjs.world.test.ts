@@ -136,7 +136,7 @@ describe('the tarball', { skip: missing || missingTools() }, () => {
     assert.match(findings.join('\n'), /^1\. \.\/examples\/plugin\/package\.json has an "exports" field.*$/)
   })
 
-  itInFullRun('has the right types for the core and the client, in every module resolution', async () => {
+  it('has the right types for the core and the client, in every module resolution', async () => {
     const attw = [toolOf('attw'), tarball, '--no-definitely-typed', '--entrypoints', ...ENTRIES]
     assert.match(await run(attw, here), /No problems found/)
   })

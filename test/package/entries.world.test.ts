@@ -216,21 +216,17 @@ describe('the install step of a Dockerfile gives the command, without git', { sk
     return join(cwd, 'rollcall')
   }
 
-  itInFullRun(
-    'from init, whose tarball is the same from npm and from the store of pnpm',
-    {
-      skip: missingPrograms('pnpm'),
-    },
-    async () => {
-      const other = await mkdtemp(join(directory, 'pnpm-'))
-      await writeFile(join(other, 'package.json'), '{ "private": true }')
-      const pnpm = join(ROOT, 'test/peers/node_modules/.bin/pnpm')
-      await run([pnpm, '--store-dir', join(other, 'store'), 'add', tarball], { cwd: other, bin })
-      const [fromNpm, fromPnpm] = [await initKubernetes(directory), await initKubernetes(other)]
-      assert.deepEqual(await readdir(fromPnpm), await readdir(fromNpm))
-      await checkInstallStep(await readFile(join(fromPnpm, 'Dockerfile'), 'utf8'), fromPnpm)
-    },
-  )
+  it('from init, whose tarball is the same from npm and from the store of pnpm', {
+    skip: missingPrograms('pnpm'),
+  }, async () => {
+    const other = await mkdtemp(join(directory, 'pnpm-'))
+    await writeFile(join(other, 'package.json'), '{ "private": true }')
+    const pnpm = join(ROOT, 'test/peers/node_modules/.bin/pnpm')
+    await run([pnpm, '--store-dir', join(other, 'store'), 'add', tarball], { cwd: other, bin })
+    const [fromNpm, fromPnpm] = [await initKubernetes(directory), await initKubernetes(other)]
+    assert.deepEqual(await readdir(fromPnpm), await readdir(fromNpm))
+    await checkInstallStep(await readFile(join(fromPnpm, 'Dockerfile'), 'utf8'), fromPnpm)
+  })
 
   itInFullRun('from the guides', async () => {
     const snippets = (await documents()).flatMap(({ text }) => blocks(text, 'dockerfile'))

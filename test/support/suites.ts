@@ -51,7 +51,6 @@ export const FULL_ONLY: readonly string[] = [
   'test/peers/elixir/{builds,environments,migration,node-address,release,rolling-deploy}.world.test.ts',
   'test/peers/kubernetes/two-apps.world.test.ts',
   // Further cases of what a scenario of the guarantees has.
-  'test/peers/erlang/client/bad-node.world.test.ts',
   'test/peers/erlang/controller/{broken-pairs,network,partitions,resume}.world.test.ts',
   'test/peers/erlang/mesh/{mesh,mixed-mesh,rollout-losses}.world.test.ts',
   // Rare situations of a controller. The usual run has its joins, removals, failover and recovery.

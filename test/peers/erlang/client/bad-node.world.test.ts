@@ -6,6 +6,7 @@ import { untilFullMesh } from '../../../support/full-mesh.ts'
 import { addLatency } from '../../../support/latency.ts'
 import { joinReleases } from '../../../support/otp.ts'
 import { missingPrograms } from '../../../support/programs.ts'
+import { itInFullRun } from '../../../support/suites.ts'
 import { until } from '../../../support/until.ts'
 import type { Peer } from '../erlang.ts'
 import {
@@ -44,7 +45,7 @@ async function withTls(t: TestContext): Promise<LabOptions> {
 
 for (const otp of joinReleases) {
   describe(`a node that cannot reach a member, on OTP ${otp}`, labSuite(otp), () => {
-    it('stays out until the repair, is named by all, and keeps no other newcomer out', async (t) => {
+    itInFullRun('stays out until the repair, is named by all, and keeps no other newcomer out', async (t) => {
       const lab = await openLab(t, otp)
       const members = await lab.cluster([1, 2, 3])
       const heal = lab.split([4], [1])
@@ -66,7 +67,7 @@ for (const otp of joinReleases) {
       'over TLS': withTls,
     }
     for (const [title, optionsOf] of Object.entries(networks)) {
-      it(`stays out ${title}`, async (t) => {
+      itInFullRun(`stays out ${title}`, async (t) => {
         const lab = await openLab(t, otp, await optionsOf(t))
         const members = await lab.cluster([1, 2])
         const heal = lab.split([3], [1])
@@ -88,7 +89,7 @@ for (const otp of joinReleases) {
       await repair(heal, [...members, bad])
     })
 
-    it('stays out if it has no client', async (t) => {
+    itInFullRun('stays out if it has no client', async (t) => {
       const lab = await openLab(t, otp, { listed: [1, 2, 3] })
       const heal = lab.split([3], [1])
       const members = await lab.cluster([1, 2])
@@ -97,7 +98,7 @@ for (const otp of joinReleases) {
       await repair(heal, [...members, bare])
     })
 
-    it('stays out if the port opens but the handshake does not arrive, as behind a proxy', async (t) => {
+    itInFullRun('stays out if the port opens but the handshake does not arrive, as behind a proxy', async (t) => {
       const lab = await openLab(t, otp, { flags: ['-erl_epmd_port', '4370'] })
       const members = await lab.cluster([1, 2])
       const heal = filterPackets(lab.host(3), `ip saddr ${lab.host(1).address} tcp flags & psh == psh drop`)
@@ -107,7 +108,7 @@ for (const otp of joinReleases) {
       await repair(heal, [...members, bad])
     })
 
-    it('keeps two halves apart', async (t) => {
+    itInFullRun('keeps two halves apart', async (t) => {
       const lab = await openLab(t, otp)
       const heal = lab.split([2], [4])
       const peers = await Promise.all([1, 2, 3, 4].map((number) => lab.boot(number)))
@@ -117,7 +118,7 @@ for (const otp of joinReleases) {
       await repair(heal, peers)
     })
 
-    it('stays out if that member joins at the same moment, and no source lists either', async (t) => {
+    itInFullRun('stays out if that member joins at the same moment, and no source lists either', async (t) => {
       const lab = await openLab(t, otp, { listed: [1, 2] })
       const members = await lab.cluster([1, 2])
       const heal = lab.split([3], [4])
