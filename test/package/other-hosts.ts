@@ -6,6 +6,7 @@ import { mkdir, mkdtemp, readFile, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { createClient } from '../../clients/typescript/client.ts'
+import { hosts } from '../lab/runtimes/hosts.ts'
 import { missingTools, OLDEST_DENO } from '../peers/javascript/tools.ts'
 import { type Postgres, startPostgres } from '../peers/postgres/postgres.ts'
 import { blocks, PLACEHOLDER } from '../support/documents.ts'
@@ -18,6 +19,7 @@ import { type Installed, run } from './installed.ts'
 const MODULES = join(import.meta.dirname, '../../node_modules')
 const TOKEN = 'the-token-of-this-test'
 const NODE = process.execPath
+const deno = hosts().find(({ name }) => name === 'Deno')
 
 /** Serves the handler that a module exports, as Vercel and Netlify do. */
 function adapterFor(file: string, handler: string): string[] {
@@ -52,12 +54,12 @@ export function describeOtherHosts({ directory, root, missing }: Installed): voi
     after(() => postgres?.remove())
 
     /** Starts two instances. A node registers at the first, and the second must list it beside the node that DNS has. */
-    async function check(t: TestContext, topology: string, [program, ...args]: string[], path: string) {
+    async function check(t: TestContext, topology: string, [program, ...args]: string[], path: string, source?) {
       const config = JSON.parse(
         blocks(page, 'json')[0].replace(PLACEHOLDER, createHash('sha256').update(TOKEN).digest('hex')),
       )
       const dns = { query: 'web.test.', types: ['A'], basename: 'app', server: await serveNames(t, '10.0.0.2') }
-      config.topologies = { [topology]: { sources: [...config.topologies.web.sources, { dns }] } }
+      config.topologies = { [topology]: { sources: [...config.topologies.web.sources, source ?? { dns }] } }
 
       async function start() {
         const port = await freePort()
@@ -123,8 +125,9 @@ export function describeOtherHosts({ directory, root, missing }: Installed): voi
       await check(t, 'netlify', adapterFor('netlify/functions/rollcall.js', 'exported'), '/rollcall')
     })
 
-    // Its runtime is Deno 2.1, which lacks the additions of ES2026.
-    it('has a bundle for Supabase, which runs on its version of Deno', { skip: missingTools() }, async (t) => {
+    it('has a bundle for Supabase, which runs on Deno, also in its version', {
+      skip: deno.missing || missingTools(),
+    }, async (t) => {
       const commands = blocks(page, 'sh').find((text) => text.includes('supabase functions deploy'))
       const local = commands.replace(/^npx supabase .*/m, '').replace('npx esbuild', join(MODULES, '.bin/esbuild'))
       await run(['sh', '-ec', local], { cwd, bin: dirname(NODE) })
@@ -141,7 +144,10 @@ export function describeOtherHosts({ directory, root, missing }: Installed): voi
         '--no-config',
         `--import-map=${functionPath}/deno.json`,
       ]
-      await check(t, 'supabase', [OLDEST_DENO, 'run', ...flags, 'supabase-host.js'], '/rollcall')
+      const args = ['run', ...flags, 'supabase-host.js']
+      await check(t, 'deno', [deno.program, ...args], '/rollcall')
+      // Supabase has Deno 2.1, which lacks the additions of ES2026. The dns source does not work there over UDP.
+      await check(t, 'supabase', [OLDEST_DENO, ...args], '/rollcall', { static: { nodes: ['app@10.0.0.2'] } })
     })
   })
 }
