@@ -56,7 +56,8 @@ itInFullRun(
     const lost = all.filter((_, index) => index % 10 < 3)
     const running = new Set(all.filter((node) => !lost.includes(node)))
     const [joining = ''] = nodes(1, count + 1)
-    // While a large mesh starts, nodes choose others in place of those that do not run yet. Such a connection may stay for some minutes.
+    // While a large mesh starts, nodes choose others in place of those that do not run yet. Such a connection may stay
+    // for some minutes.
     const lossAt = (count > 400 ? 12 : 6) * MINUTE
     const joinAt = lossAt + 3 * MINUTE
     let changes = 0

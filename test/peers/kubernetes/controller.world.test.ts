@@ -127,7 +127,8 @@ itInFullRun(
       await syncVolumes()
       await agent.says(/cookie_changed/)
     }
-    // Each kubelet has its own schedule. One controller with the new cookie is enough, even if it is not the one that nodes call first.
+    // Each kubelet has its own schedule. One controller with the new cookie is enough, even if it is not the one that
+    // nodes call first.
     await updateFile('rollcall-1')
     await lab.until('the early pod to join', () => hasJoined(early))
     await updateFile('rollcall-0')
