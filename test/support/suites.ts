@@ -41,11 +41,11 @@ export const FULL_ONLY: readonly string[] = [
   'test/lab/runtimes/runtimes.world.test.ts',
   // The tarball with every package manager. The usual run installs it with npm and pnpm.
   'test/package/managers.world.test.ts',
-  // The list in RELEASING.md. The usual run deploys the same projects.
+  // The list in RELEASING.md. The usual run has the same projects.
   'test/package/first-deploy-check.world.test.ts',
   // Mutation tests of the input limits.
   'test/lab/mutants/bounds.world.test.ts',
-  // Long stories with deployed projects or Elixir releases. Each of their steps has a shorter test in the usual run.
+  // Long stories with deployed projects or Elixir releases. Shorter tests in the usual run use the same programs.
   'test/package/{client-deploy,first-deploy,javascript,listed-services,old-projects}.world.test.ts',
   'test/package/{platform-guides,project-story,services-example}.world.test.ts',
   'test/peers/elixir/{builds,environments,migration,node-address,release,rolling-deploy}.world.test.ts',
